@@ -8,8 +8,10 @@ use std::{fs, io};
 
 /// What defines a level: the sources of `apply`, and the listings of the records outside it. Hashing sources also
 /// catches a changed decision that no golden log exercises.
-const DEFINITION: [&str; 5] = [
-    "../actors/core/src",
+const DEFINITION: [&str; 7] = [
+    "../actors/engine/src",
+    "../actors/model/src",
+    "../actors/state/src",
     "../actors/types/src",
     "../cluster/port/src",
     "../cluster/tests/frozen",

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::acd::agent::AgentState;
-use strowger_core::ids::AgentId;
-use strowger_core::pbx::phone::PhoneName;
-use strowger_core::state::command::{Command, CrmChange, Rejection, Reply, TaskChange};
-use strowger_core::state::{State, TenantKey};
+use strowger_model::acd::agent::AgentState;
+use strowger_model::command::{Command, CrmChange, Rejection, Reply, TaskChange};
+use strowger_model::ids::{AgentId, TenantKey};
+use strowger_model::pbx::phone::PhoneName;
+use strowger_state::State;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

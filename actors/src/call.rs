@@ -21,16 +21,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::{
+use strowger_model::call::reconcile::{
     Audio, CallObserved, Effect, LegPhase, reconcile_plan, whisper_to_play,
 };
-use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegState};
-use strowger_core::ids::{CallId, LegId, NodeId};
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::{Announcement, DtmfDigit};
-use strowger_core::ports::RequestId;
-use strowger_core::state::SharedState;
-use strowger_core::state::command::{Command, Observation, Rejection, Reply};
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRow, ObservedLegState};
+use strowger_model::command::{Command, Observation, Rejection, Reply};
+use strowger_model::ids::{CallId, LegId, NodeId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::speech::{Announcement, DtmfDigit};
+use strowger_model::ports::RequestId;
+use strowger_state::SharedState;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::warn;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{CallId, LegId, NodeId};
-use strowger_core::state::Wake;
+use strowger_model::ids::{CallId, LegId, NodeId};
+use strowger_state::Wake;
 
 use crate::call::{CallActor, CallContext, CallMessage, CallStart};
 use crate::call_limiter::CallPermit;

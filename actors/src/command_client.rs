@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use strowger_core::ports::{Outcome, RequestId, SharedProposer};
-use strowger_core::state::command::{Command, Rejection, Reply};
-use strowger_core::state::engine::machine::{decode_reply, encode_command};
-use strowger_core::state::{FEATURE_LEVEL, SharedState};
+use strowger_model::command::codec::{decode_reply, encode_command};
+use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::ports::{FEATURE_LEVEL, Outcome, RequestId, SharedProposer};
+use strowger_state::SharedState;
 
 /// Why a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use strowger_core::ids::AccountId;
-use strowger_core::state::TenantKey;
+use strowger_model::ids::{AccountId, TenantKey};
 use tokio::time::Instant;
 
 use crate::context::BoxFuture;

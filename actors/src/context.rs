@@ -7,11 +7,13 @@ use std::time::Duration;
 
 pub use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use strowger_core::call::LegTarget;
-use strowger_core::ids::{AgentId, CampaignName, Extension, NodeId, QueueName, TrunkName};
-use strowger_core::ports::IncarnationNumber;
-use strowger_core::state::{SharedState, State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::call::LegTarget;
+use strowger_model::ids::{
+    AgentId, CampaignName, Extension, NodeId, QueueName, TenantKey, TrunkName,
+};
+use strowger_model::ports::IncarnationNumber;
+use strowger_model::time::TimeMs;
+use strowger_state::{SharedState, State};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 pub use tokio_util::sync::CancellationToken;

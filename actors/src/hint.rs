@@ -3,8 +3,7 @@
 //! A node drops what it cannot decode, so variants can be added without a feature level. Existing ones must not change.
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::{AgentId, CallId, NodeId, QueueName};
-use strowger_core::state::TenantKey;
+use strowger_model::ids::{AgentId, CallId, NodeId, QueueName, TenantKey};
 
 use crate::placement::ActorId;
 use crate::queue::window::Window;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::state::Wake;
+use strowger_state::Wake;
 use strowger_supervisor::Crashes;
 use strowger_supervisor::task;
 use tokio::time::{Instant, sleep};

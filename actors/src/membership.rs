@@ -9,11 +9,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::ids::NodeId;
-use strowger_core::ports::IncarnationNumber;
-use strowger_core::state::command::{Command, Reply};
-use strowger_core::state::{FEATURE_LEVEL, SharedState};
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::NodeId;
+use strowger_model::ports::{FEATURE_LEVEL, IncarnationNumber};
+use strowger_model::time::TimeMs;
+use strowger_state::SharedState;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::ivr::flow::bot::BotStatus;
-use strowger_core::state::command::{Command, DelayedObservation, Observation};
+use strowger_model::command::{Command, DelayedObservation, Observation};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::flow::bot::BotStatus;
 use tokio::time::Instant;
 
 /// From this age on, an observation is proposed with its age. Below it, the time of the commit

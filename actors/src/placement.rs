@@ -3,8 +3,10 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::{AccountId, AgentId, CallId, Extension, NodeId, QueueName, TrunkName};
-use strowger_core::state::{State, TenantKey, Wake};
+use strowger_model::ids::{
+    AccountId, AgentId, CallId, Extension, NodeId, QueueName, TenantKey, TrunkName,
+};
+use strowger_state::{State, Wake};
 
 /// The identity of an actor in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -7,21 +7,21 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::time::Duration;
 
-use strowger_core::call::quality::LegQuality;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{CallRow, Cause, Codec};
-use strowger_core::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::recording::RecordedLegs;
-use strowger_core::srtp::MediaKind;
-use strowger_core::state::command::Observation;
-use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::CallerRecording;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::quality::LegQuality;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause, Codec};
+use strowger_model::command::Observation;
+use strowger_model::ids::{BlobId, CallId, LegId, RecordingId, TenantId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::pbx::transfer::TransferReport;
+use strowger_model::recording::RecordedLegs;
+use strowger_model::srtp::MediaKind;
+use strowger_model::time::TimeMs;
+use strowger_model::voicemail::mailbox::CallerRecording;
 
 /// An event of a leg. Events reach the actor of the call in the order in which they happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,11 +44,11 @@ pub enum LegEvent {
     /// The dialog did not survive a failover, and the phone is redialled. `Answered` or `Ended` follows.
     DialogLost,
     /// Answering-machine detection has a result.
-    Amd(strowger_core::amd::AmdResult),
+    Amd(strowger_model::amd::AmdResult),
     /// The carrier has responded to an automatic call.
-    Carrier(strowger_core::breaker::dial::CarrierResponse),
+    Carrier(strowger_model::breaker::dial::CarrierResponse),
     /// News of the voice bot at the step with this prompt number.
-    Bot(u32, strowger_core::ivr::flow::bot::BotReport),
+    Bot(u32, strowger_model::ivr::flow::bot::BotReport),
     /// The leg is over: the far end ended it, it failed, or we ended it and that is complete.
     Ended {
         /// SIP Call-ID.

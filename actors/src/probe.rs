@@ -8,14 +8,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::LegTarget;
-use strowger_core::ids::{Extension, NodeId, TrunkName};
-use strowger_core::pbx::phone::PhoneName;
-use strowger_core::pbx::registration::Binding;
-use strowger_core::state::command::{Command, DestinationProbeResult, PhoneProbeResult};
-use strowger_core::state::{State, TenantKey, Wake};
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::TrunkReachability;
+use strowger_model::call::LegTarget;
+use strowger_model::command::{Command, DestinationProbeResult, PhoneProbeResult};
+use strowger_model::ids::{Extension, NodeId, TenantKey, TrunkName};
+use strowger_model::pbx::phone::PhoneName;
+use strowger_model::pbx::registration::Binding;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::TrunkReachability;
+use strowger_state::{State, Wake};
 use tokio::sync::{Notify, watch};
 
 use crate::context::ActorContext;

@@ -6,12 +6,12 @@ pub mod window;
 
 use std::time::Duration;
 
-use strowger_core::call::Cause;
-use strowger_core::ids::{CampaignName, Extension, NodeId, QueueName};
-use strowger_core::ports::IncarnationNumber;
-use strowger_core::site::Target;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::call::Cause;
+use strowger_model::ids::{CampaignName, Extension, NodeId, QueueName, TenantKey};
+use strowger_model::ports::IncarnationNumber;
+use strowger_model::site::Target;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use tokio::time::Instant;
 
 use self::window::{Counters, Gauges, Sample};

@@ -5,11 +5,11 @@ pub mod health;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use strowger_core::ids::TrunkName;
-use strowger_core::site::Account;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::TrunkReachability;
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::site::Account;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::TrunkReachability;
+use strowger_state::State;
 use tokio::time::Instant;
 
 use self::health::Health;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::state::{Wake, WakeSink};
+use strowger_state::{Wake, WakeSink};
 use tokio::sync::{Notify, watch};
 
 /// Distinct wake-ups that are stored. Beyond that, one `Wake::All` stands for all of them.
@@ -218,7 +218,7 @@ impl WakeSink for WakeHub {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::RecordingId;
+    use strowger_model::ids::RecordingId;
 
     use super::*;
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strowger_core::ids::{CallId, NodeId};
-use strowger_core::ports::IncarnationNumber;
-use strowger_core::state::{SharedState, Wake};
+use strowger_model::ids::{CallId, NodeId};
+use strowger_model::ports::IncarnationNumber;
+use strowger_state::{SharedState, Wake};
 
 use crate::call_limiter::CallLimiter;
 use crate::call_registry::CallRegistry;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use strowger_core::call::Cause;
-use strowger_core::ids::CallId;
-use strowger_core::ports::RequestId;
-use strowger_core::state::SharedState;
-use strowger_core::state::command::{Observation, Rejection, Reply};
+use strowger_model::call::Cause;
+use strowger_model::command::{Observation, Rejection, Reply};
+use strowger_model::ids::CallId;
+use strowger_model::ports::RequestId;
+use strowger_state::SharedState;
 use tracing::info;
 
 use crate::call_limiter::CallPermit;

@@ -13,15 +13,15 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::{Cluster, ClusterConfig, identity};
-use strowger_core::crm::Profile;
-use strowger_core::crm::rules::customers::customers_by_number;
-use strowger_core::ids::{CustomerId, NodeId, TenantId};
-use strowger_core::limits::IMPORT_ROWS;
-use strowger_core::number::E164;
-use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply, SiteApply};
-use strowger_core::state::engine::machine::{ExchangeMachine, WakeSink};
-use strowger_core::state::{SharedState, Wake};
+use strowger_engine::ExchangeMachine;
 use strowger_kit::site;
+use strowger_model::command::{Command, CrmChange, ImportBatch, Reply, SiteApply};
+use strowger_model::crm::Profile;
+use strowger_model::crm::customer::customers_by_number;
+use strowger_model::ids::{CustomerId, NodeId, TenantId};
+use strowger_model::limits::IMPORT_ROWS;
+use strowger_model::number::E164;
+use strowger_state::{SharedState, Wake, WakeSink};
 
 /// Every customer has a different number, except that each thousandth shares one with another.
 const SHARED_EVERY: u64 = 1_000;
@@ -153,7 +153,7 @@ fn main() {
             incarnation: 1,
             address: address.ip(),
             version: "1".to_owned(),
-            level: strowger_core::state::FEATURE_LEVEL,
+            level: strowger_model::ports::FEATURE_LEVEL,
             witness: false,
         };
         let site = Command::SiteApply(SiteApply {

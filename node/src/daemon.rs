@@ -17,17 +17,17 @@ use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::identity::Keyring;
 use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::{LegId, NodeId, RecordingId, TrunkName};
-use strowger_core::ports::Machine;
-use strowger_core::site::Site;
-use strowger_core::state::engine::machine::{encode_step, is_proposer_local};
-use strowger_core::state::{ExchangeMachine, SharedState, TenantKey};
 use strowger_crm::{connector, segmentation, sync};
 use strowger_cti::{Feed, Handlers};
+use strowger_engine::ExchangeMachine;
 use strowger_http::api;
 use strowger_lookup::Lookups;
 use strowger_media::EngineConfig;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::command::codec::{encode_step, is_proposer_local};
+use strowger_model::ids::{LegId, NodeId, RecordingId, TenantKey, TrunkName};
+use strowger_model::ports::Machine;
+use strowger_model::site::Site;
 use strowger_notifications::{voicemail, webhooks};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::blobs::{BlobSource, Blobs};
@@ -49,6 +49,7 @@ use strowger_sip::ladder::TracedMessage;
 use strowger_sip::transport::{LocalCertResolver, Network, RateLimits};
 use strowger_speech::sounds::AudioCache;
 use strowger_speech::tts::{self, TtsEngine};
+use strowger_state::SharedState;
 use strowger_statistics::mos::MosHistogram;
 use strowger_supervisor::task;
 use strowger_telephony::audio::quality;
@@ -69,6 +70,10 @@ struct Calls(Telephony);
 
 #[async_trait]
 impl NodeFacade for Calls {
+    fn import_leads(&self) -> strowger_state::lead_preview::ImportLeads {
+        strowger_engine::import_leads
+    }
+
     fn serves_sip(&self) -> bool {
         self.0.is_serving()
     }
@@ -317,7 +322,7 @@ impl Node {
         let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
         let machine = machine.with_observer(feed.clone());
         #[cfg(debug_assertions)]
-        let machine = strowger_platform::failpoint::from_environment(machine);
+        let machine = strowger_engine::failpoint::from_environment(machine);
         let cluster = open(config, machine.for_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
         vault.follow(cluster.keyring());
@@ -387,6 +392,9 @@ impl Node {
         let cards_wanted = wakes.clone();
         let archive = config.archive.clone().map(Arc::new);
         let telephony = Telephony::start(TelephonyDeps {
+            new_machine: |state, wakes| {
+                Box::new(strowger_engine::ExchangeMachine::new(state, wakes))
+            },
             node: NodeId(config.id),
             address: config.listen.address,
             cluster: cluster.clone(),

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::encoding;
-use strowger_core::state::FEATURE_LEVEL;
 use strowger_frozen::Listing;
+use strowger_model::encoding;
+use strowger_model::ports::FEATURE_LEVEL;
 use strowger_platform::peer::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
 use strowger_platform::secrets::DigestHashes;
 use strowger_recording::attachments::AttachmentRequest;

@@ -10,8 +10,9 @@ use strowger_backup::{BackupOptions, RestoreOptions};
 use strowger_node::daemon;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{Exit, OperatorError, code};
-use strowger_platform::{doctor, logging, systemd};
+use strowger_platform::{logging, systemd};
 use strowger_tools::demo::{self, DemoOptions};
+use strowger_tools::doctor;
 use strowger_tools::setup::{self, MoveOptions, SetupOptions};
 use strowger_tools::{recover, repair};
 use tikv_jemallocator::Jemalloc;
@@ -65,7 +66,7 @@ enum Verb {
         data: PathBuf,
         /// Output format
         #[arg(long, value_enum, default_value_t)]
-        output: doctor::Output,
+        output: strowger_platform::runtime::Output,
     },
     /// Back up a running cluster, or the data directory of a stopped node
     Backup(BackupOptions),

@@ -44,14 +44,13 @@ use futures_util::StreamExt;
 use serde_json::{Value, json};
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::{Cluster, ClusterConfig};
-use strowger_core::ids::NodeId;
-use strowger_core::ports::Proposer;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::engine::step::Failpoint;
-use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_engine::ExchangeMachine;
 use strowger_http::api;
 use strowger_lookup::Lookups;
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::ids::NodeId;
+use strowger_model::ports::Proposer;
 use strowger_node::peer_service::PeerService;
 use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::bootstrap;
@@ -60,6 +59,8 @@ use strowger_platform::config::NodeConfig;
 use strowger_service::{NodeContext, NodeFacade};
 use strowger_speech::sounds::AudioCache;
 use strowger_speech::tts::TtsEngine;
+use strowger_state::SharedState;
+use strowger_state::step::Failpoint;
 use strowger_tests::ports::free_port;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -70,6 +71,10 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 struct Still(Arc<TtsEngine>, Arc<AtomicBool>, Arc<Lookups>);
 
 impl NodeFacade for Still {
+    fn import_leads(&self) -> strowger_state::lead_preview::ImportLeads {
+        strowger_engine::import_leads
+    }
+
     fn serves_sip(&self) -> bool {
         true
     }
@@ -141,7 +146,7 @@ async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
         Arc::clone(&blobs),
         Certificates::default(),
     ));
-    let level = strowger_core::state::FEATURE_LEVEL;
+    let level = strowger_model::ports::FEATURE_LEVEL;
     let up = Command::NodeUp {
         node: NodeId(1),
         incarnation: cluster.incarnation(),

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use strowger_core::call::reconcile::CallObserved;
+use strowger_model::call::reconcile::CallObserved;
 use strowger_supervisor::Crashes;
 use tokio::time::Instant;
 

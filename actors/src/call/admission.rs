@@ -4,11 +4,11 @@
 //! tell that call from one that rings, so an owner confirms each call that it has accepted.
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::LegPhase;
-use strowger_core::call::{CallRow, DesiredLegState, LegRow, ObservedLegState};
-use strowger_core::ids::LegId;
-use strowger_core::state::command::Observation;
-use strowger_core::time::TimeMs;
+use strowger_model::call::reconcile::LegPhase;
+use strowger_model::call::{CallRow, DesiredLegState, LegRow, ObservedLegState};
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
+use strowger_model::time::TimeMs;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};

@@ -7,10 +7,10 @@
 //! Keys that are no code are for the other party. The legs are told so for each key, as soon as it is known.
 
 use ractor::ActorRef;
-use strowger_core::call::stage::InCallDtmfMode;
-use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::state::command::Observation;
+use strowger_model::call::stage::InCallDtmfMode;
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::DtmfDigit;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};

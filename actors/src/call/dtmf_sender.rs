@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ractor::ActorRef;
-use strowger_core::call::CallRow;
-use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::DtmfDigit;
+use strowger_model::call::CallRow;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::DtmfDigit;
 use tokio::time::Instant;
 
 use super::{CallMessage, CallState};

@@ -1,12 +1,12 @@
 //! Ends of legs that need not wait for a commit, and legs that go on in another call.
 
 use ractor::ActorRef;
-use strowger_core::call::reconcile::{Audio, LegPhase};
-use strowger_core::call::{CallRow, Cause, LegRole, LegRow, ObservedLegState};
-use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::state::State;
-use strowger_core::state::command::Observation;
+use strowger_model::call::reconcile::{Audio, LegPhase};
+use strowger_model::call::{CallRow, Cause, LegRole, LegRow, ObservedLegState};
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
+use strowger_model::pbx::transfer::TransferReport;
+use strowger_state::State;
 use strowger_supervisor::task;
 
 use super::{CallMessage, CallState};

@@ -1,10 +1,10 @@
 //! Legs whose audio begins only now. Until then they could not be connected, so that is done again. And callers who
 //! have proved nothing, or nothing but an address: the row has to say when something has come from them.
 
-use strowger_core::call::CallRow;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::LegId;
-use strowger_core::state::command::Observation;
+use strowger_model::call::CallRow;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
 
 use super::CallState;
 

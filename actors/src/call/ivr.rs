@@ -7,15 +7,15 @@
 use std::time::Duration;
 
 use ractor::ActorRef;
-use strowger_core::call::CallRow;
-use strowger_core::call::reconcile::{Audio, Effect};
-use strowger_core::ids::{LegId, RecordingId, TenantId};
-use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::ivr::flow::secure_dtmf::{SecretDigits, SecretVerdict};
-use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::state::command::Observation;
+use strowger_model::call::CallRow;
+use strowger_model::call::reconcile::{Audio, Effect};
+use strowger_model::command::Observation;
+use strowger_model::ids::{LegId, RecordingId, TenantId};
+use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::ivr::flow::secure_dtmf::{SecretDigits, SecretVerdict};
+use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
+use strowger_model::ivr::speech::DtmfDigit;
 use strowger_supervisor::task;
 use tokio::time::Instant;
 

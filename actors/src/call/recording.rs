@@ -1,6 +1,6 @@
 //! The recording of a call: which far ends are recorded here.
 
-use strowger_core::recording::RecordedLegs;
+use strowger_model::recording::RecordedLegs;
 
 use super::CallState;
 

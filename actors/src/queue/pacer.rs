@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::ids::{AgentId, CampaignName, QueueName};
-use strowger_core::site::DiallingMode;
-use strowger_core::state::command::{Command, CrmChange, PacingPlan, Rejection, Reply, TaskChange};
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, CrmChange, PacingPlan, Rejection, Reply, TaskChange};
+use strowger_model::ids::{AgentId, CampaignName, QueueName, TenantKey};
+use strowger_model::site::DiallingMode;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use strowger_types::backoff::Backoff;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::QueueName;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::statistics::tally::{StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{QueueName, TenantKey};
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 const MINUTE_MS: u64 = 60_000;
 const HALF_HOUR_MS: u64 = 30 * MINUTE_MS;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::{CallId, NodeId};
+use strowger_model::ids::{CallId, NodeId};
 use tokio::time::Instant;
 
 use crate::context::Alarm;

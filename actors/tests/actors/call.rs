@@ -19,20 +19,21 @@ use strowger_actors::command_client::CommandClient;
 use strowger_actors::ports::{LegAnswer, LegEvent};
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{Caller, Cause, Codec, Disposition};
-use strowger_core::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::ports::{
-    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
-};
-use strowger_core::state::command::{Action, CallArrived, Command, Reply, SiteApply};
-use strowger_core::state::{SharedState, Wake, WakeSink, decode_row};
-use strowger_core::time::TimeMs;
 use strowger_kit::rows::Copy;
 use strowger_kit::site;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{Caller, Cause, Codec, Disposition};
+use strowger_model::command::{Action, CallArrived, Command, Reply, SiteApply};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, BlobId, CallId, Extension, LegId, NodeId, QueueName};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ports::{
+    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
+};
+use strowger_model::time::TimeMs;
+use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
 use told::{KNOWN, Told};
 
@@ -122,7 +123,7 @@ impl Bench {
         Self::with(site::site()).await
     }
 
-    async fn with(site: strowger_core::site::Site) -> Self {
+    async fn with(site: strowger_model::site::Site) -> Self {
         let exchange = Arc::new(Exchange {
             copy: Mutex::new((Copy::new(), 0)),
             cut_off: AtomicBool::new(false),
@@ -157,10 +158,9 @@ impl Bench {
     }
 
     fn commit(&self, command: &Command) -> Reply {
-        let encoded = strowger_core::state::engine::machine::encode_command(command);
+        let encoded = strowger_model::command::codec::encode_command(command);
         let reply = self.exchange.commit(encoded);
-        strowger_core::state::engine::machine::decode_reply(&reply)
-            .expect("a reply of this version")
+        strowger_model::command::codec::decode_reply(&reply).expect("a reply of this version")
     }
 
     /// A call from extension 1001, with an actor.
@@ -269,7 +269,7 @@ impl Bench {
             incarnation,
             address: site::address(1),
             version: String::from("1"),
-            level: strowger_core::state::FEATURE_LEVEL,
+            level: strowger_model::ports::FEATURE_LEVEL,
             witness: false,
         });
     }

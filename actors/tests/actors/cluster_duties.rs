@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::membership::{ClusterJobs, Membership};
-use strowger_core::ids::NodeId;
-use strowger_core::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
-use strowger_core::state::command::{Command, Rejection, Reply};
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::time::TimeMs;
 use strowger_kit::rows::Copy;
+use strowger_model::command::codec::encode_command;
+use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::ids::NodeId;
+use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
+use strowger_model::time::TimeMs;
 
 /// Commits at once.
 struct Log(Mutex<(Copy, u64)>);
@@ -41,7 +41,7 @@ impl Log {
             incarnation,
             address: IpAddr::from([127, 0, 0, 1]),
             version: String::from("1"),
-            level: strowger_core::state::FEATURE_LEVEL,
+            level: strowger_model::ports::FEATURE_LEVEL,
             witness: false,
         }));
     }

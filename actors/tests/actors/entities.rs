@@ -15,17 +15,18 @@ use strowger_actors::placement::ActorId;
 use strowger_actors::queue::window::Windows;
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
-use strowger_core::acd::agent::AgentState;
-use strowger_core::call::LegTarget;
-use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
-use strowger_core::ports::{Outcome, ProposeFuture, Proposer, RequestId};
-use strowger_core::security::access::{Role, TokenSpec};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::decode_command;
-use strowger_core::state::{TenantKey, WakeSink, encode_row};
-use strowger_core::time::TimeMs;
 use strowger_kit::site::{agent_key, site, tenant};
 use strowger_kit::world::World;
+use strowger_model::acd::agent::AgentState;
+use strowger_model::call::LegTarget;
+use strowger_model::command::Command;
+use strowger_model::command::codec::decode_command;
+use strowger_model::encoding::encode_row;
+use strowger_model::ids::{AgentId, CampaignName, NodeId, QueueName, TenantKey};
+use strowger_model::ports::{Outcome, ProposeFuture, Proposer, RequestId};
+use strowger_model::security::access::{Role, TokenSpec};
+use strowger_model::time::TimeMs;
+use strowger_state::WakeSink;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -82,7 +83,7 @@ impl Effects for Node {
     fn send_options(
         &self,
         _: Vec<(IpAddr, LegTarget)>,
-        _: Option<TenantKey<strowger_core::ids::TrunkName>>,
+        _: Option<TenantKey<strowger_model::ids::TrunkName>>,
     ) -> BoxFuture<'_, u16> {
         let (responder, response) = oneshot::channel();
         self.probes.send(responder).expect("the test runs");

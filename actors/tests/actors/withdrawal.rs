@@ -9,17 +9,18 @@ use strowger_actors::call_limiter::CallLimiter;
 use strowger_actors::command_client::{CommandClient, CommandError};
 use strowger_actors::limits::ARRIVAL;
 use strowger_actors::withdrawal::Withdrawal;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Caller, DesiredLegState, LegRow, ObservedLegState};
-use strowger_core::ids::{CallId, Extension, NodeId};
-use strowger_core::ports::{
-    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
-};
-use strowger_core::state::command::{CallArrived, Command, Reply, SiteApply};
-use strowger_core::state::engine::machine::decode_reply;
-use strowger_core::state::{SharedState, decode_row};
 use strowger_kit::rows::Copy;
 use strowger_kit::site;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Caller, DesiredLegState, LegRow, ObservedLegState};
+use strowger_model::command::codec::decode_reply;
+use strowger_model::command::{CallArrived, Command, Reply, SiteApply};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, Extension, NodeId};
+use strowger_model::ports::{
+    EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table,
+};
+use strowger_state::SharedState;
 
 /// The exchange, and the commands on their way into its log.
 struct Log(Mutex<Written>);
@@ -163,7 +164,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         incarnation: 1,
         address: site::address(1),
         version: String::from("1"),
-        level: strowger_core::state::FEATURE_LEVEL,
+        level: strowger_model::ports::FEATURE_LEVEL,
         witness: false,
     };
     let apply = Command::SiteApply(SiteApply {
@@ -274,7 +275,7 @@ async fn moved(known: bool) {
         incarnation: 1,
         address: site::address(2),
         version: String::from("1"),
-        level: strowger_core::state::FEATURE_LEVEL,
+        level: strowger_model::ports::FEATURE_LEVEL,
         witness: false,
     };
     for command in [other, down] {

@@ -8,13 +8,13 @@ use std::ops::{ControlFlow, Range};
 
 use rusqlite::{Connection, Error, Result};
 use serde::{Deserialize, Serialize, Serializer};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{LegRole, LegRow};
-use strowger_core::crm::lead;
-use strowger_core::ids::{CallId, CustomerId, QueueName};
-use strowger_core::statistics::statement::BillingTerms;
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{LegRole, LegRow};
+use strowger_model::crm::lead;
+use strowger_model::ids::{CallId, CustomerId, QueueName};
+use strowger_model::statistics::statement::BillingTerms;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;
 

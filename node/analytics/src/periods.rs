@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use rusqlite::{Connection, OptionalExtension};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 use crate::tables::format_time;
 use crate::{Analytics, CopyError};

@@ -5,6 +5,8 @@
 //! are strings with a prefix, and an absent value is `null`. Fields may be added; none changes its
 //! name or meaning.
 
+#![warn(missing_docs)]
+
 mod access;
 mod actors;
 mod alarms;

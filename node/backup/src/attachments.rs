@@ -7,18 +7,13 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::ids::AttachmentId;
+use strowger_model::ids::AttachmentId;
 use strowger_recording::attachments::AttachmentStore;
 
 use crate::Manifest;
 
 /// Its name. A backup without attachment files does not have it.
 pub(crate) const PACK: &str = "attachments";
-
-pub(crate) fn record_header(file: &AttachmentFile) -> Vec<u8> {
-    [file.id.0.to_be_bytes(), file.bytes.to_be_bytes()].concat()
-}
 
 /// The attachments in a verified backup.
 pub(crate) fn list(manifest: &Manifest, from: &Path) -> io::Result<BTreeSet<AttachmentId>> {

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::conversation::{ConversationAction, ConversationChange, ConversationRow};
-use strowger_core::crm::Case;
-use strowger_core::ids::{CaseId, InteractionId, RecordingId, mint};
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::AuditRow;
-use strowger_core::state::command::{Command, CrmChange, RecordingChange, VoicemailChange};
-use strowger_core::state::decode_row;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::command::{Command, CrmChange, RecordingChange, VoicemailChange};
+use strowger_model::conversation::{ConversationAction, ConversationChange, ConversationRow};
+use strowger_model::crm::Case;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CaseId, InteractionId, RecordingId, mint};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::AuditRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_platform::fault::{OperatorError, code, printable};
 
 use crate::later::CarryOver;
@@ -155,8 +155,8 @@ fn describe(row: &AuditRow) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::state::encode_row;
-    use strowger_core::time::TimeMs;
+    use strowger_model::encoding::encode_row;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

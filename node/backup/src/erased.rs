@@ -6,28 +6,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strowger_core::acd::callback::CallbackRow;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::conversation::ConversationRow;
-use strowger_core::conversation::read::emails;
-use strowger_core::crm::erasure::{ManualAction, OriginalErasure};
-use strowger_core::crm::sharing::{SharedAddresses, own_addresses};
-use strowger_core::crm::{
+use strowger_dialplan::numbering;
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::command::CrmChange;
+use strowger_model::conversation::ConversationRow;
+use strowger_model::conversation::read::emails;
+use strowger_model::crm::erasure::{ManualAction, OriginalErasure};
+use strowger_model::crm::sharing::{SharedAddresses, own_addresses};
+use strowger_model::crm::{
     Case, Customer, EraseRequest, ErasureRow, Tombstone, Version, VersionContent, keys,
 };
-use strowger_core::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
-use strowger_core::limits::ERASURES;
-use strowger_core::number::E164;
-use strowger_core::outbound::recipient::EMAIL;
-use strowger_core::outbound::task::Task;
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::site::Site;
-use strowger_core::state::command::CrmChange;
-use strowger_core::state::engine::store::{secret_key, tombstone_secret};
-use strowger_core::state::{SiteRow, decode_row, encode_row};
-use strowger_dialplan::numbering;
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
+use strowger_model::keys::{secret_key, tombstone_secret};
+use strowger_model::limits::ERASURES;
+use strowger_model::number::E164;
+use strowger_model::outbound::recipient::EMAIL;
+use strowger_model::outbound::task::Task;
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_model::site::Site;
+use strowger_model::site::row::SiteRow;
 use strowger_platform::erasure_marks::TombstoneKey;
 use strowger_platform::fault::printable;
 use strowger_platform::secrets::{SealKey, Vault};
@@ -431,7 +432,7 @@ impl Subject {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::state::command::Command;
+    use strowger_model::command::Command;
 
     use super::*;
 

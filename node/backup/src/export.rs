@@ -5,11 +5,12 @@ use std::path::Path;
 
 use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::offline::{AsOf, Replay};
-use strowger_core::cluster::meta::MetaRow;
-use strowger_core::ids::BlobId;
-use strowger_core::ports::{Machine, Table};
-use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_platform::doctor::NoopWakeSink;
+use strowger_engine::ExchangeMachine;
+use strowger_model::cluster::meta::MetaRow;
+use strowger_model::ids::BlobId;
+use strowger_model::ports::{Machine, Table};
+use strowger_state::NoopWakeSink;
+use strowger_state::SharedState;
 
 use crate::{FORMAT, Manifest};
 
@@ -26,7 +27,7 @@ pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
     let state = SharedState::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
     #[cfg(debug_assertions)]
-    let machine = strowger_platform::failpoint::from_environment(machine);
+    let machine = strowger_engine::failpoint::from_environment(machine);
     (state, Box::new(machine))
 }
 

@@ -27,10 +27,8 @@ mod series;
 mod sounds;
 mod stopped;
 mod take;
-mod wire;
 
 pub use self::manifest::{FORMAT, FileHash, Manifest};
 pub(crate) use self::restore::contents;
 pub use self::restore::{RestoreOptions, restore};
 pub use self::take::{BackupOptions, backup};
-pub use self::wire::stream;

@@ -6,7 +6,7 @@ use std::path::{Component, Path};
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::copy::{CopyPosition, RowsFile};
-use strowger_core::state::FEATURE_LEVEL;
+use strowger_model::ports::FEATURE_LEVEL;
 use strowger_platform::fault::{OperatorError, code};
 
 /// Version of the backup format that this program writes. It reads no newer one.

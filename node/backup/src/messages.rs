@@ -8,12 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use strowger_cluster::copy::CopiedRows;
-use strowger_core::ids::RecordingId;
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::decode_row;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::ids::RecordingId;
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
 
@@ -21,38 +16,6 @@ use super::manifest::Manifest;
 
 /// Samples of the sound of each message and greeting that was put on the disk.
 pub(super) type SampleCounts = BTreeMap<RecordingId, u64>;
-
-/// Sounds that the copied rows speak of.
-#[derive(Debug, Default)]
-pub(super) struct ReferencedAudio {
-    /// Messages and greetings that are complete.
-    pub(super) messages: Vec<RecordingId>,
-    /// Finished call recordings that have audio and are not archived.
-    pub(super) recordings: Vec<RecordingId>,
-}
-
-impl ReferencedAudio {
-    /// Takes in some of the rows.
-    pub(super) fn visit_rows(&mut self, some: &CopiedRows) {
-        for table in [Table::Message, Table::Recording] {
-            some.values(table)
-                .for_each(|value| self.visit_row(table, value));
-        }
-    }
-
-    /// Takes in one row.
-    pub(super) fn visit_row(&mut self, table: Table, value: &[u8]) {
-        if table == Table::Message {
-            let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
-            self.messages.extend(ended.map(|row| row.id));
-        } else if table == Table::Recording {
-            let local = decode_row::<RecordingRow>(value)
-                .filter(|row| !row.is_message && row.archived().is_none());
-            let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
-            self.recordings.extend(finished.map(|row| row.id));
-        }
-    }
-}
 
 /// Puts the sound of all messages in a backup into the data folder of a node.
 ///

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource};
-use strowger_core::ids::{ErasureId, NodeId};
-use strowger_core::operations::rules::restore_hold::restore_commands;
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::decode_row;
-use strowger_core::state::engine::machine::encode_command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ErasureId, NodeId};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
 use strowger_platform::alarms::wall;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
@@ -21,6 +20,7 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
+use strowger_state::operations::restore_commands;
 
 use super::later::LaterState;
 use super::manifest::Manifest;
@@ -407,7 +407,7 @@ fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec
 /// Loads the state from the rows that were written and compares it with the manifest.
 fn check_state(
     manifest: &Manifest,
-    rows: &dyn strowger_core::ports::RowsRead,
+    rows: &dyn strowger_model::ports::RowsRead,
 ) -> Result<(), String> {
     let (state, mut machine) = export::machine();
     machine.restore(rows);

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use strowger_core::cluster::host::RetainedBackup;
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::host::RetainedBackup;
+use strowger_model::time::TimeMs;
 
 /// The form of the names; 0 stands for any digit. So they sort by time.
 const FORM: &[u8] = b"0000-00-00T000000Z";

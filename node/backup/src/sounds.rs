@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use strowger_core::ids::NodeId;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::{decode_row, encode_row};
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ids::NodeId;
+use strowger_model::recording::RecordingRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_platform::secrets::{SealKey, Vault};
 
 use super::messages::SampleCounts;
@@ -93,8 +93,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use serde_json::json;
-    use strowger_core::ids::{CallId, RecordingId, TenantId};
-    use strowger_core::time::TimeMs;
+    use strowger_model::ids::{CallId, RecordingId, TenantId};
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -5,17 +5,17 @@ use std::path::Path;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::offline::{AsOf, RawStore, Replay};
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::ids::{NodeId, RecordingId};
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::decode_row;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{NodeId, RecordingId};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
 use strowger_platform::blobs::BlobStore;
 use strowger_recording::attachments::AttachmentStore;
 use strowger_recording::chunk;
 use strowger_recording::store::Store;
+use strowger_service::operations::backup_stream::{ReferencedAudio, attachment_header};
 
-use crate::messages::ReferencedAudio;
 use crate::take::{BackupFiles, OmittedFiles, WriteTarget};
 use crate::{FileHash, Manifest, attachments, export};
 
@@ -134,7 +134,7 @@ fn copy_attachments(
     for file in attached {
         match store.get(file) {
             Some(content) => {
-                files.add(&attachments::record_header(file))?;
+                files.add(&attachment_header(file))?;
                 files.add(&content)?;
             }
             None => missing += 1,

@@ -12,19 +12,19 @@ use strowger_cluster::OpenError;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::Identity;
 use strowger_cluster::offline::RawStore;
-use strowger_core::cluster::host::{DiskStatus, RetainedBackup};
-use strowger_core::ids::RecordingId;
+use strowger_model::cluster::host::{DiskStatus, RetainedBackup};
+use strowger_model::ids::RecordingId;
 use strowger_platform::alarms::wall;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{backup_status, bootstrap, runtime};
+use strowger_service::operations::backup_stream::{BackupFrameKind, BackupHeader, BackupTrailer};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::manifest::{FORMAT, FileHash, Manifest};
-use super::wire::{BackupFrameKind, BackupHeader, BackupTrailer};
 use super::{series, stopped};
 use crate::limits;
 

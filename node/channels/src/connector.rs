@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{AccountId, TenantId};
-use strowger_core::site::{AccountSpec, Site};
+use strowger_model::ids::{AccountId, TenantId};
+use strowger_model::site::{AccountSpec, Site};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::failure::{Backoff, redact};
 use strowger_platform::fault::{code, printable};

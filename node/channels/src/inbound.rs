@@ -1,9 +1,9 @@
 //! Commits an inbound message with its attachments.
 
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     Attachment, ConversationChange, ConversationReply, InboundMessage, MessageContent,
 };
-use strowger_core::limits::OPEN_CONVERSATIONS;
+use strowger_model::limits::OPEN_CONVERSATIONS;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};

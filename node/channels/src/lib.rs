@@ -15,9 +15,8 @@ pub mod sms;
 use std::sync::Arc;
 
 use strowger_actors::connector::Driver;
-use strowger_core::conversation::Medium;
-use strowger_core::ids::AccountId;
-use strowger_core::state::TenantKey;
+use strowger_model::conversation::Medium;
+use strowger_model::ids::{AccountId, TenantKey};
 use strowger_service::NodeContext;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -8,11 +8,11 @@ use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use strowger_core::conversation::{
+use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
+use strowger_model::conversation::{
     ConversationParty, ConversationRow, InboundMessage, Message, MessageContent, MessageSender,
 };
-use strowger_core::ids::AccountId;
-use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
+use strowger_model::ids::AccountId;
 use strowger_platform::egress::signing_key;
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::parse_ca_certificates;

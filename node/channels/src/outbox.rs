@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::conversation::{
+use strowger_jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
+use strowger_model::conversation::{
     Attachment, ConversationRow, Medium, Message, MessageId, SendResult, read,
 };
-use strowger_core::limits::LABEL_BYTES;
-use strowger_jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
+use strowger_model::limits::LABEL_BYTES;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
 use tokio::time::{Instant, timeout};

@@ -8,14 +8,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::crm::segmentation::{
+use strowger_model::command::{Command, CrmChange, Reply};
+use strowger_model::crm::segmentation::{
     SegmentationBatch, SegmentationRound, SegmentationRow, SegmentationRules, SegmentationStep,
     ThresholdScan, Thresholds, applied_index, read_segmentation,
 };
-use strowger_core::crm::{is_importing, keys, last_import};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_model::crm::{is_importing, keys, last_import};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_supervisor::task;

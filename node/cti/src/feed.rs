@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use strowger_core::ids::Extension;
-use strowger_core::state::engine::machine::{Changes, Observer};
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{Extension, TenantKey};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+use strowger_state::wake::{Changes, Observer};
 use tokio::sync::{Notify, oneshot};
 
 use crate::limits;

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{AgentId, CallId, Extension, LegId};
-use strowger_core::security::access::Role;
-use strowger_core::state::{SharedState, State};
+use strowger_model::ids::{AgentId, CallId, Extension, LegId};
+use strowger_model::security::access::Role;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_service::security::access_scope::{AccessScope, ScopedResource};
 use strowger_service::security::principal::Principal;
+use strowger_state::{SharedState, State};
 use tokio::sync::broadcast;
 
 use crate::feed::{Entry, Feed};

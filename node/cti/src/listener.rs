@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use socket2::SockRef;
-use strowger_core::ids::NodeId;
-use strowger_core::security::ban::{BanLevel, source_of};
+use strowger_model::ids::NodeId;
+use strowger_model::security::ban::{BanLevel, source_of};
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_supervisor::task;

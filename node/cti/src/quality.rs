@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use strowger_core::call::quality::{LiveQuality, RtcpReport};
-use strowger_core::ids::LegId;
+use strowger_model::call::quality::{LiveQuality, RtcpReport};
+use strowger_model::ids::LegId;
 
 use crate::{Cti, limits};
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use strowger_api as api;
 use strowger_api::ops::{self, Operation};
-use strowger_core::ids::Extension;
-use strowger_core::security::access::Author;
+use strowger_model::ids::Extension;
+use strowger_model::security::access::Author;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::ApiError;

@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::acd::membership::{MemberLabels, QueueMembership};
-use strowger_core::call::data::Variables;
-use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
-use strowger_core::ids::{AgentId, CallId, Extension, LegId, QueueName, TrunkName};
-use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::acd::membership::{MemberLabels, QueueMembership};
+use strowger_model::call::data::Variables;
+use strowger_model::call::{CallRow, Cause, LegRole, LegRow};
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName, TenantKey, TrunkName};
+use strowger_model::pbx::blf::BlfToggle;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
 use strowger_service::view::acd::agent_name;
+use strowger_state::State;
 
 use crate::ami::CHANNEL_ID;
 use crate::quality::Reports;
@@ -213,7 +213,7 @@ impl Call {
         let monitors = self.row.legs.iter().filter(|leg| {
             leg.is_monitor()
                 && leg.is_live()
-                && leg.want == strowger_core::call::DesiredLegState::Alert
+                && leg.want == strowger_model::call::DesiredLegState::Alert
         });
         monitors.count() + usize::from(self.row.is_ringing_first_party())
     }

@@ -1,8 +1,8 @@
 //! Dead letters of webhooks and CRMs below feature level 3, which has job rows instead.
 
-use strowger_core::ids::TenantId;
-use strowger_core::operations::dead_letter::{DeadLetterChange, Delivery};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::TenantId;
+use strowger_model::operations::dead_letter::{DeadLetterChange, Delivery};
 use strowger_service::NodeContext;
 
 use crate::limits;

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use rustls_pki_types::CertificateDer;
 use sha2::Sha256;
-use strowger_core::site::WebhookSpec;
+use strowger_model::site::WebhookSpec;
 use strowger_platform::egress::signing_key;
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::{Client, Credential, Destinations, parse_ca_certificates};

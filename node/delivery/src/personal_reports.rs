@@ -11,7 +11,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use strowger_analytics::provenance::Provenance;
-use strowger_core::state::State;
+use strowger_state::State;
 
 const NOTICE_SUFFIX: &str = ".erased.txt";
 const NOTICE: &str = "An erasure deleted this report, because it may have shown the erased person's data.\n\

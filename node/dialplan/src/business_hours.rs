@@ -3,10 +3,10 @@
 use jiff::civil::Date;
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
-use strowger_core::ids::HoursName;
-use strowger_core::pbx::business_hours::{Day, HoursSpec, OpenTimes, Span};
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::HoursName;
+use strowger_model::pbx::business_hours::{Day, HoursSpec, OpenTimes, Span};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 
 /// The spans of a day, and whether it is a holiday.
 pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {

@@ -9,14 +9,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::call::Caller;
-use strowger_core::ids::Extension;
-use strowger_core::limits::KNOWN_AS;
-use strowger_core::number::{DIGITS_MIN, E164};
-use strowger_core::pbx::dial_plan::{
+use strowger_model::call::Caller;
+use strowger_model::ids::Extension;
+use strowger_model::limits::KNOWN_AS;
+use strowger_model::number::{DIGITS_MIN, E164};
+use strowger_model::pbx::dial_plan::{
     Destination, FeatureCode, emergency_service, outbound_route, outbound_route_for, route,
 };
-use strowger_core::site::{CallerId, Site, TrunkSpec};
+use strowger_model::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
 use crate::numbering::{self, Subscriber};

@@ -5,10 +5,10 @@
 //! of the site say how to read digits. How long local numbers are is known by country
 //! ([`countries`]).
 
-use strowger_core::countries::{self, Country, LocalNumberLength};
-use strowger_core::number::E164;
-use strowger_core::pbx::dial_pattern::DialPattern;
-use strowger_core::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
+use strowger_model::countries::{self, Country, LocalNumberLength};
+use strowger_model::number::E164;
+use strowger_model::pbx::dial_pattern::DialPattern;
+use strowger_model::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
 /// A national number with at most this many digits is a local one that needs the area code, in a country
@@ -146,7 +146,7 @@ pub fn format_for_trunk(site: &Site, trunk: &TrunkSpec, number: &str) -> String 
 /// The number of a caller as the carrier of a trunk is told it: in the form of the numbers that are called there, however
 /// the site writes it. Extensions, and short numbers of which nobody can tell the area, stay as they are.
 pub fn format_caller_id(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
-    let is_short = number.len() < strowger_core::number::DIGITS_MIN;
+    let is_short = number.len() < strowger_model::number::DIGITS_MIN;
     if is_short && !is_fully_qualified(&site.numbering, number) {
         return number.to_owned();
     }
@@ -169,7 +169,7 @@ fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
                 .as_ref()
                 .is_none_or(DialPattern::has_fixed_length)
     });
-    number.len() < strowger_core::number::DIGITS_MIN
+    number.len() < strowger_model::number::DIGITS_MIN
         && !is_fully_qualified(&site.numbering, number)
         && whole.any(|route| route.matches(number) && leads_there(route))
 }
@@ -209,7 +209,7 @@ fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
     let (shortest, is_local) = match country.map(|country| country.dialled) {
         Some(LocalNumberLength::Local { shortest, longest }) => (shortest, digits.len() <= longest),
         Some(LocalNumberLength::Whole { shortest, .. }) => (shortest, false),
-        None => (strowger_core::number::DIGITS_MIN, false),
+        None => (strowger_model::number::DIGITS_MIN, false),
     };
     let lacks_area = is_local && numbering.area.is_empty();
     let services = country.map(|country| country.services);
@@ -338,7 +338,7 @@ pub(crate) fn to_half_width(letter: char) -> char {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::WeightedEntry;
+    use strowger_model::site::WeightedEntry;
 
     use super::*;
 

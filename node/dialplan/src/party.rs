@@ -1,6 +1,6 @@
 //! The far ends of legs, in words.
 
-use strowger_core::call::LegRole;
+use strowger_model::call::LegRole;
 
 /// The party at the far end of a leg: an extension, an agent or a number.
 pub fn party(caller: &str, role: &LegRole) -> String {

@@ -11,9 +11,9 @@ mod repair;
 mod tests;
 mod text;
 
-use strowger_core::countries::{self, LocalNumberLength};
-use strowger_core::number::{DIGITS_MIN, E164};
-use strowger_core::site::Numbering;
+use strowger_model::countries::{self, LocalNumberLength};
+use strowger_model::number::{DIGITS_MIN, E164};
+use strowger_model::site::Numbering;
 
 pub use self::plan::{Plan, plans};
 pub use self::repair::{corrections, malformed_ranges};

@@ -1,8 +1,8 @@
 //! Divides business hours into appointment slots.
 
 use jiff::civil::Date;
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::time::TimeMs;
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::time::TimeMs;
 
 use crate::business_hours::open_times_on;
 
@@ -20,7 +20,7 @@ pub fn slots_on(hours: &HoursSpec, date: Date, length_ms: u64) -> Vec<TimeMs> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::pbx::business_hours::Span;
+    use strowger_model::pbx::business_hours::Span;
 
     use super::*;
 

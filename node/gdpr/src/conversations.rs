@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     Attachment, ConversationRow, Message, MessageId, read, reply_text,
 };
-use strowger_core::crm::participant::Participation;
-use strowger_core::ids::AttachmentId;
-use strowger_core::ports::RowsRead;
+use strowger_model::ids::AttachmentId;
+use strowger_model::ports::RowsRead;
 use strowger_service::{NodeContext, view};
+use strowger_state::crm::participant::Participation;
 
 /// What the customer may see: of side threads, only our own messages, without their recipients.
 pub(crate) fn messages<'r>(

@@ -8,7 +8,7 @@
 //! | [`subject`] | the person whom a request is about |
 //! | [`wipe`] | sees that erased data leaves the disk of this node |
 //!
-//! The fate of each row is decided when it is erased (`strowger_core::crm::personal_data`).
+//! The fate of each row is decided when it is erased (`strowger_state::crm::personal_data`).
 
 mod conversations;
 pub mod export;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::crm::DataSubject;
-use strowger_core::crm::erasure::ManualAction;
-use strowger_core::crm::personal_data::SubjectScanner;
-use strowger_core::encoding::{encode, rewrite_strings};
-use strowger_core::ports::RowsRead;
-use strowger_core::scan::scan_all;
-use strowger_core::tables::{self, PersonalData};
+use strowger_model::crm::DataSubject;
+use strowger_model::crm::erasure::ManualAction;
+use strowger_model::encoding::{encode, rewrite_strings};
+use strowger_model::ports::RowsRead;
+use strowger_model::scan::scan_all;
+use strowger_state::crm::personal_data::SubjectScanner;
+use strowger_state::tables::{self, PersonalData};
 
 use crate::subject::Subject;
 

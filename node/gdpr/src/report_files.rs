@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use strowger_analytics::CopyError;
 use strowger_analytics::provenance::Provenance;
-use strowger_core::crm::person::redact_numbers;
 use strowger_delivery::personal_reports::{delete_stale, last_erasure};
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
+use strowger_model::crm::person::redact_numbers;
 use strowger_platform::erasure_marks::ErasedSubjects;
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
@@ -266,7 +266,7 @@ fn column_of(name: &str) -> usize {
 mod tests {
     use jiff::tz::TimeZone;
     use serde_json::json;
-    use strowger_core::site::ReportFormat;
+    use strowger_model::site::ReportFormat;
 
     use super::*;
     use strowger_delivery::spreadsheet::Sheet;

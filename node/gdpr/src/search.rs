@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_analytics::search::{SearchIndex, SubjectRows};
-use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
-use strowger_core::crm::{EraseBatch, ErasureMatch, ErasureRow};
-use strowger_core::ids::ErasureId;
-use strowger_core::limits::ERASED_AT_ONCE;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_model::command::{Command, CrmChange, Reply};
+use strowger_model::crm::{EraseBatch, ErasureMatch, ErasureRow};
+use strowger_model::ids::ErasureId;
+use strowger_model::limits::ERASED_AT_ONCE;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
+use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 use strowger_supervisor::task;
 use tokio::time::MissedTickBehavior;
 
@@ -170,11 +170,11 @@ pub fn search<'a>(
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::crm::DataSubject;
-    use strowger_core::crm::erasure::ErasedCounts;
-    use strowger_core::ports::Row;
-    use strowger_core::state::encode_row;
-    use strowger_core::time::TimeMs;
+    use strowger_model::crm::DataSubject;
+    use strowger_model::crm::erasure::ErasedCounts;
+    use strowger_model::encoding::encode_row;
+    use strowger_model::ports::Row;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use strowger_analytics::Analytics;
 use strowger_analytics::search::{SearchIndex, SubjectRows};
-use strowger_core::conversation::ConversationRow;
-use strowger_core::conversation::read::{conversation, customers_at};
-use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::personal_data::SubjectScanner;
-use strowger_core::crm::sharing::{SharedAddresses, unambiguous_clients};
-use strowger_core::crm::{Customer, DataSubject, keys};
-use strowger_core::ids::TenantId;
-use strowger_core::limits::CUSTOMERS_PER_NUMBER;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::site::Site;
-use strowger_core::state::decode_row;
-use strowger_core::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::conversation::read::{conversation, customers_at};
+use strowger_model::crm::ownership::own_emails;
+use strowger_model::crm::sharing::{SharedAddresses, unambiguous_clients};
+use strowger_model::crm::{Customer, DataSubject, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::TenantId;
+use strowger_model::limits::CUSTOMERS_PER_NUMBER;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::site::Site;
+use strowger_state::crm::personal_data::SubjectScanner;
+use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
 /// The person whose data is wanted.
 pub struct Subject {

@@ -11,17 +11,17 @@ use std::io;
 use std::sync::Arc;
 
 use strowger_cluster::Cluster;
-use strowger_core::crm::ErasureRow;
-use strowger_core::ids::{NodeId, TenantId};
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::ErasureRow;
+use strowger_model::ids::{NodeId, TenantId};
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::erasure_marks::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_platform::logging;
 use strowger_recording::catalog;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
+use strowger_state::State;
 use strowger_supervisor::task;
 use tokio::fs::{self, File};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -207,10 +207,10 @@ fn is_silent(cluster: &Cluster, store: &Store) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::cluster::address::NodeRow;
-    use strowger_core::cluster::host::HostReport;
-    use strowger_core::crm::erasure::ErasedCounts;
-    use strowger_core::ids::ErasureId;
+    use strowger_model::cluster::address::NodeRow;
+    use strowger_model::cluster::host::HostReport;
+    use strowger_model::crm::erasure::ErasedCounts;
+    use strowger_model::ids::ErasureId;
 
     use super::*;
 
@@ -269,7 +269,7 @@ mod tests {
             limits::WIPE_TURN_MS,
             limits::WIPE_DOWN_MS,
         );
-        assert!(soon < turn && turn < day && day * 2 <= strowger_core::limits::DAY_MS);
+        assert!(soon < turn && turn < day && day * 2 <= strowger_model::limits::DAY_MS);
         for (wiped, own, from) in [
             ([Some(0), Some(0), Some(0)], 1, soon),
             ([Some(0), Some(0), Some(0)], 2, turn),

@@ -10,10 +10,10 @@ use std::fmt::{Display, Write};
 use strowger_api as api;
 use strowger_cluster::ClusterStats;
 use strowger_cluster::commits::BOUNDS_MS;
-use strowger_core::crm::case_sum::CaseSumRow;
-use strowger_core::operations::condition::Severity;
-use strowger_core::statistics::tally::{WAIT_CLASSES, wait_bucket_bound_ms};
 use strowger_lookup::LookupCounts;
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::operations::condition::Severity;
+use strowger_model::statistics::tally::{WAIT_CLASSES, wait_bucket_bound_ms};
 use strowger_platform::memory::Memory;
 use strowger_statistics::mos::{MosHistogram, SCORE_BOUNDS};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt;
-use strowger_core::operations::job::{JobChange, JobRow, JobState, JobStatus};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::operations::job::{JobChange, JobRow, JobState, JobStatus};
 use strowger_service::NodeContext;
 use tokio::sync::Notify;
 use tokio::time::sleep;

@@ -12,7 +12,7 @@ mod runner;
 mod tests;
 mod window;
 
-pub use strowger_core::operations::job::{Job, JobKind};
+pub use strowger_model::operations::job::{Job, JobKind};
 pub use strowger_platform::failure::{Failure, Scope};
 
 pub use self::attempt::{Attempt, commit};

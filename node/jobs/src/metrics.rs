@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use strowger_core::operations::job::QueueId;
+use strowger_model::operations::job::QueueId;
 
 use crate::{Failure, Outcome, Scope};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_core::operations::job::QueueId;
+use strowger_model::operations::job::QueueId;
 
 use crate::window::Window;
 use crate::{Attempt, Failure, Job, JobKind};

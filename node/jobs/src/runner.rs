@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::operations::job::JobState;
+use strowger_model::operations::job::JobState;
 use strowger_platform::alarms::Severity;
 use strowger_service::NodeContext;
 use strowger_service::view::operations::jobs::{PAUSED, alarm_code};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use strowger_core::site::LookupSpec;
+use strowger_model::site::LookupSpec;
 
 /// Fields by name.
 pub type Fields = BTreeMap<String, String>;

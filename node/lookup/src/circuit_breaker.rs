@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use strowger_core::site::LookupSpec;
+use strowger_model::site::LookupSpec;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 
 use async_trait::async_trait;
 use strowger_cluster::Cluster;
-use strowger_core::crm::Customer;
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::{LookupSpec, Numbering};
 use strowger_dialplan::numbering;
+use strowger_model::crm::Customer;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{LookupSpec, Numbering};
 use strowger_supervisor::task;
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::{Value, json};
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::http_client::LATE;
 use strowger_site::walk::{SimulatedCaller, find_script, simulate};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

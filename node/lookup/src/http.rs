@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use rustls_pki_types::CertificateDer;
 use serde_json::json;
-use strowger_core::site::LookupSpec;
+use strowger_model::site::LookupSpec;
 use strowger_platform::alarms::wall;
 use strowger_platform::http_client::{
     Client, Credential, Destinations, LATE, describe_error, parse_json,

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use strowger_core::conversation::{MessageId, read};
-use strowger_core::fax::FaxChange;
-use strowger_core::ids::InteractionId;
-use strowger_core::operations::job::{EXPIRED, MAIL_TARGET};
-use strowger_core::operations::restore_hold::HeldWork;
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
 use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::command::Command;
+use strowger_model::conversation::{MessageId, read};
+use strowger_model::fax::FaxChange;
+use strowger_model::ids::InteractionId;
+use strowger_model::operations::job::{EXPIRED, MAIL_TARGET};
+use strowger_model::operations::restore_hold::HeldWork;
 use strowger_platform::config::MailConfig;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
+use strowger_state::State;
 
 use crate::limits;
 

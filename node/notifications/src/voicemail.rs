@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::ids::RecordingId;
-use strowger_core::ivr::speech::Language;
-use strowger_core::operations::job::MAIL_TARGET;
-use strowger_core::operations::restore_hold::HeldWork;
-use strowger_core::state::command::{Command, VoicemailChange};
-use strowger_core::voicemail::mailbox::VoicemailRow;
 use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
 use strowger_media::Clip;
+use strowger_model::command::{Command, VoicemailChange};
+use strowger_model::ids::RecordingId;
+use strowger_model::ivr::speech::Language;
+use strowger_model::operations::job::MAIL_TARGET;
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_platform::config::MailConfig;
 use strowger_recording::layout::Layout;
 use strowger_service::NodeContext;
@@ -210,9 +210,9 @@ fn compose(notification: &Notification) -> (String, String) {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::call::Caller;
-    use strowger_core::ids::CallId;
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::Caller;
+    use strowger_model::ids::CallId;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 
@@ -239,7 +239,7 @@ mod tests {
             is_to_mail: true,
             is_lost: false,
             removal: None,
-            greeting: strowger_core::voicemail::mailbox::GreetingKind::default(),
+            greeting: strowger_model::voicemail::mailbox::GreetingKind::default(),
             is_kept: false,
             is_unscreened: false,
         };

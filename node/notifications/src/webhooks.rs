@@ -7,20 +7,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{CallId, NodeId, TenantId, WebhookName};
-use strowger_core::operations::dead_letter::{DeadLetterChange, Delivery};
-use strowger_core::operations::event::{EventRow, event_key, event_position};
-use strowger_core::operations::job::{EXPIRED, QueueId};
-use strowger_core::operations::progress::{ClusterJob, JobCursor};
-use strowger_core::ports::Table;
-use strowger_core::site::WebhookSpec;
-use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
 use strowger_delivery::dead_letters;
 use strowger_delivery::http_post::{WebhookClient, WebhookMessage};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::command::Command;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, NodeId, TenantId, WebhookName};
+use strowger_model::operations::dead_letter::{DeadLetterChange, Delivery};
+use strowger_model::operations::event::{EventRow, event_key, event_position};
+use strowger_model::operations::job::{EXPIRED, QueueId};
+use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::ports::Table;
+use strowger_model::site::WebhookSpec;
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;

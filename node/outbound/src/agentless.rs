@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use strowger_core::ids::CampaignName;
-use strowger_core::outbound::task::keys;
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::command::{Rejection, Reply, TaskChange};
+use strowger_model::command::{Rejection, Reply, TaskChange};
+use strowger_model::ids::CampaignName;
+use strowger_model::outbound::task::keys;
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::dnc_repair;

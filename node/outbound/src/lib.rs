@@ -9,14 +9,14 @@ mod stalled;
 
 use std::sync::Arc;
 
-use strowger_core::crm::last_import;
-use strowger_core::ids::{CampaignName, TenantId};
-use strowger_core::limits::TASKS_PER_COMMAND;
-use strowger_core::outbound::campaign::{CampaignRow, ListScan};
-use strowger_core::outbound::task::NewTask;
-use strowger_core::site::{CampaignSpec, Site};
-use strowger_core::state::command::{Command, CrmChange, Reply, TaskBatch, TaskChange};
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, CrmChange, Reply, TaskBatch, TaskChange};
+use strowger_model::crm::last_import;
+use strowger_model::ids::{CampaignName, TenantId};
+use strowger_model::limits::TASKS_PER_COMMAND;
+use strowger_model::outbound::campaign::{CampaignRow, ListScan};
+use strowger_model::outbound::task::NewTask;
+use strowger_model::site::{CampaignSpec, Site};
+use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
@@ -183,7 +183,7 @@ fn batch(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::crm::formula::Formula;
+    use strowger_model::crm::formula::Formula;
 
     use super::*;
 

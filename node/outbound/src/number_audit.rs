@@ -7,16 +7,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::crm::keys as customer_keys;
-use strowger_core::ids::NodeId;
-use strowger_core::limits::OPT_OUTS_PER_COMMAND;
-use strowger_core::number::E164;
-use strowger_core::outbound::recipient::is_address_key;
-use strowger_core::outbound::task::keys;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
+use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_model::crm::keys as customer_keys;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::OPT_OUTS_PER_COMMAND;
+use strowger_model::number::E164;
+use strowger_model::outbound::recipient::is_address_key;
+use strowger_model::outbound::task::keys;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strowger_core::ids::{CampaignName, HoursName};
-use strowger_core::limits::TASKS_LOOKED_AT;
-use strowger_core::outbound::calling_hours::next_opening_in;
-use strowger_core::outbound::list::read_lists;
-use strowger_core::outbound::task::{keys, read_task};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{CampaignName, HoursName};
+use strowger_model::limits::TASKS_LOOKED_AT;
+use strowger_model::outbound::calling_hours::next_opening_in;
+use strowger_model::outbound::list::read_lists;
+use strowger_model::outbound::task::{keys, read_task};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
@@ -183,10 +183,10 @@ fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::encoding::encode;
-    use strowger_core::ids::TaskId;
-    use strowger_core::ports::Row;
-    use strowger_core::site::CampaignSpec;
+    use strowger_model::encoding::encode;
+    use strowger_model::ids::TaskId;
+    use strowger_model::ports::Row;
+    use strowger_model::site::CampaignSpec;
 
     use super::*;
 

@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_actors::command_client::CommandClient;
-use strowger_core::ids::NodeId;
-use strowger_core::limits::CONDITIONS_MAX;
-use strowger_core::operations::condition::NodeAlarm;
-pub use strowger_core::operations::condition::Severity;
-use strowger_core::state::SharedState;
-use strowger_core::state::command::Command;
-use strowger_core::time::TimeMs;
+use strowger_model::command::Command;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::CONDITIONS_MAX;
+use strowger_model::operations::condition::NodeAlarm;
+pub use strowger_model::operations::condition::Severity;
+use strowger_model::time::TimeMs;
+use strowger_state::SharedState;
 use tokio::sync::Notify;
 
 pub use crate::clock::wall;

@@ -7,7 +7,7 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use strowger_core::cluster::host::{BackupStatus, FailedBackup, RetainedBackup};
+use strowger_model::cluster::host::{BackupStatus, FailedBackup, RetainedBackup};
 
 use crate::alarms::wall;
 use crate::fault::OperatorError;
@@ -101,7 +101,7 @@ pub fn read(data: &Path) -> BackupStatus {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::time::TimeMs;
+    use strowger_model::time::TimeMs;
 
     use super::*;
     use crate::fault::code;
@@ -142,7 +142,7 @@ mod tests {
             place: String::new(),
             keep,
         };
-        let most = strowger_core::limits::BACKUPS_TOLD;
+        let most = strowger_model::limits::BACKUPS_TOLD;
         let nightly = (2..).take(most).map(|at| backup(at, 60));
         let all = BackupStatus {
             kept: std::iter::once(backup(1, 0)).chain(nightly).collect(),

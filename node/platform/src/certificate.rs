@@ -27,7 +27,7 @@ use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use strowger_cluster::identity::{Keyring, SanFormat};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::alarms::{NodeAlarms, Severity, wall};

@@ -5,8 +5,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
 use strowger_cluster::{Cluster, beat};
-use strowger_core::ids::NodeId;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::NodeId;
+use strowger_model::time::TimeMs;
 
 use crate::alarms::NodeAlarms;
 use crate::fault::code;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 use crate::object_store::Backend;
 

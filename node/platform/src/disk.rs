@@ -15,7 +15,7 @@ use std::time::Duration;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 use parking_lot::Mutex;
-use strowger_core::cluster::host::DiskStatus;
+use strowger_model::cluster::host::DiskStatus;
 use strowger_supervisor::task;
 
 use crate::fault::code;

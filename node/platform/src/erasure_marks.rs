@@ -7,13 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strowger_core::crm::person::redact_numbers;
-use strowger_core::crm::{ErasureRow, Tombstone};
-use strowger_core::ids::{ClientName, CustomerId, TenantId};
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
 use strowger_dialplan::numbering;
+use strowger_model::crm::person::redact_numbers;
+use strowger_model::crm::{ErasureRow, Tombstone};
+use strowger_model::ids::{ClientName, CustomerId, TenantId};
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
 
 use crate::secrets::Vault;
 

@@ -12,12 +12,9 @@ pub mod config;
 pub mod continuous_backup;
 pub mod descriptors;
 pub mod disk;
-pub mod doctor;
 pub mod durable;
 pub mod egress;
 pub mod erasure_marks;
-#[cfg(debug_assertions)]
-pub mod failpoint;
 pub mod failure;
 pub mod fault;
 pub mod http_client;

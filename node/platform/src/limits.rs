@@ -87,7 +87,7 @@ pub const EXTENSIONS_MAX: usize = 100_000;
 
 /// Entries of a list that is tried in order (destinations of a trunk, trunks of a route): as
 /// many as one call tries.
-pub const CHOICES_MAX: usize = strowger_core::limits::TRUNK_ATTEMPTS;
+pub const CHOICES_MAX: usize = strowger_model::limits::TRUNK_ATTEMPTS;
 
 /// Letters of a name, number or password in a site file.
 pub const NAME_LETTERS_MAX: usize = 64;
@@ -258,7 +258,7 @@ pub const ALARM_GONE: Duration = Duration::from_secs(10);
 pub const MESSAGES_WAITING: usize = 4_096;
 
 /// Fields of customers, or of a kind of record, in a site; more are refused. A customer or record can have no more.
-pub const FIELDS_MAX: usize = strowger_core::limits::CUSTOMER_FIELDS;
+pub const FIELDS_MAX: usize = strowger_model::limits::CUSTOMER_FIELDS;
 
 /// Rows in one command of an import. A call that arrives just then waits until they are
 /// applied.

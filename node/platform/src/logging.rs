@@ -10,8 +10,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use strowger_core::crm::person::{TAKEN_OUT, redact_numbers};
-use strowger_core::site::PrivacyLevel;
+use strowger_model::crm::person::{TAKEN_OUT, redact_numbers};
+use strowger_model::site::PrivacyLevel;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;

@@ -18,14 +18,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use strowger_api as api;
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::crm::participant::address_spans;
-use strowger_core::ids::{AgentId, Extension, QueueName};
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::security::access::Role;
-use strowger_core::site::{PrivacyLevel, Site};
-use strowger_core::state::State;
 use strowger_dialplan::directory::called_e164;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::ids::{AgentId, Extension, QueueName};
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::security::access::Role;
+use strowger_model::site::{PrivacyLevel, Site};
+use strowger_state::State;
+use strowger_state::crm::participant::address_spans;
 
 /// Stands for what is hidden. Nobody can dial it, and no code begins with it.
 pub const HIDDEN: &str = "****";

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use strowger_core::recording::archive::ArchiveObject;
+use strowger_model::recording::archive::ArchiveObject;
 use strowger_supervisor::task;
 
 pub use self::s3::S3;

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use strowger_actors::host::ActorHost;
 use strowger_actors::placement::ActorId;
 use strowger_cluster::{Cluster, RequestPriority};
-use strowger_core::encoding;
-use strowger_core::ids::{BlobId, RecordingId, SpeechId};
-use strowger_core::ports::NodeNumber;
-use strowger_core::time::TimeMs;
+use strowger_model::encoding;
+use strowger_model::ids::{BlobId, RecordingId, SpeechId};
+use strowger_model::ports::NodeNumber;
+use strowger_model::time::TimeMs;
 use strowger_sip::ladder::TracedMessage;
 
 use crate::certificate::{Certificate, Certificates};

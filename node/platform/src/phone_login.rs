@@ -1,6 +1,6 @@
 //! The names by which phones log in that set themselves up.
 
-use strowger_core::ids::Mac;
+use strowger_model::ids::Mac;
 
 /// The name by which a phone logs in.
 pub fn login_name(phone: Mac) -> String {

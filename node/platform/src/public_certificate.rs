@@ -8,7 +8,7 @@ use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{PrivateKeyDer, ServerName};
 use strowger_api::{CertificateUpload, InstalledCertificate};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use x509_parser::prelude::{ASN1Time, FromDer, GeneralName, X509Certificate};
 
 use crate::http_client::parse_ca_certificates;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-pub use strowger_core::security::ban::source_of;
+pub use strowger_model::security::ban::source_of;
 
 /// A level that falls by one each time `every` has passed.
 #[derive(Clone, Copy, Debug)]

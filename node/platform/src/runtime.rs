@@ -3,10 +3,20 @@
 
 use std::thread::available_parallelism;
 
-use strowger_core::encoding::strict;
+use strowger_model::encoding::strict;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::fault::{OperatorError, code};
+
+/// The output format of an offline command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Output {
+    /// Lines of `name value` pairs.
+    #[default]
+    Table,
+    /// One JSON object.
+    Json,
+}
 
 /// Runs `work` on a runtime of its own. Tasks that still block at its end are left behind: the
 /// process ends anyway.

@@ -24,17 +24,16 @@ use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 use sha2::Digest;
 use strowger_cluster::identity::Keyring;
-use strowger_core::encoding;
-use strowger_core::ids::{
-    Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName, WebhookName,
+use strowger_model::encoding;
+use strowger_model::ids::{
+    Extension, LookUpName, Mac, RecordingId, TenantId, TenantKey, TrunkName, WebhookName,
 };
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{DigestAlgorithm, LookupSource};
-use strowger_core::state::TenantKey;
-use strowger_core::state::engine::store::{
+use strowger_model::keys::{
     account_secret, lookup_secret, phone_secret, secret_key, tombstone_secret,
     versioned_secret_prefix, webhook_secret,
 };
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{DigestAlgorithm, LookupSource};
 use subtle::ConstantTimeEq;
 
 use crate::erasure_marks::TombstoneKey;
@@ -391,7 +390,7 @@ impl Vault {
     pub fn host_secret(
         &self,
         rows: &dyn RowsRead,
-        site: &strowger_core::site::Site,
+        site: &strowger_model::site::Site,
         name: &LookUpName,
     ) -> Option<String> {
         let sealed = rows.get(
@@ -603,8 +602,8 @@ fn letters(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ports::Row;
-    use strowger_core::state::engine::store::versioned_secret;
+    use strowger_model::keys::versioned_secret;
+    use strowger_model::ports::Row;
 
     use super::*;
 

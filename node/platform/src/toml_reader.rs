@@ -8,8 +8,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use strowger_core::misread;
-pub use strowger_core::nearest::nearest;
+use strowger_model::misread;
+pub use strowger_model::nearest::nearest;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

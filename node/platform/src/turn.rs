@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 use strowger_api::IceServer;
-use strowger_core::site::TurnSpec;
-use strowger_core::time::TimeMs;
+use strowger_model::site::TurnSpec;
+use strowger_model::time::TimeMs;
 
 use crate::limits;
 

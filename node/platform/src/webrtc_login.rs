@@ -6,11 +6,11 @@
 
 use std::fmt;
 
-use strowger_core::ids::{Extension, TokenId};
-use strowger_core::security::access::TokenRow;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{Extension, TokenId};
+use strowger_model::security::access::TokenRow;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use crate::alarms::wall;
 use crate::secrets::Vault;
@@ -85,8 +85,8 @@ impl SoftphoneLogin {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::security::access::{Role, TokenSpec};
-    use strowger_core::site::{AgentSpec, ExtensionSpec};
+    use strowger_model::security::access::{Role, TokenSpec};
+    use strowger_model::site::{AgentSpec, ExtensionSpec};
 
     use super::*;
 

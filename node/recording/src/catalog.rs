@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
-use strowger_core::ids::{NodeId, RecordingId};
-use strowger_core::ports::{NodeNumber, RowsRead, Table};
-use strowger_core::recording::{AudioReplica, RecordingRow, SealedKey};
-use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
 use strowger_media::OpusReader;
+use strowger_model::command::Command;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{NodeId, RecordingId};
+use strowger_model::ports::{NodeNumber, RowsRead, Table};
+use strowger_model::recording::{AudioReplica, RecordingRow, SealedKey};
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::{AudioKey, Vault};
 use strowger_supervisor::task;

@@ -4,8 +4,8 @@
 //! Checksums cover the sound as it is sealed. So a node can verify a passage, and copy it, without the key.
 
 use serde::{Deserialize, Serialize};
-use strowger_core::ids::RecordingId;
 use strowger_media::PASSAGE_BYTES;
+use strowger_model::ids::RecordingId;
 use strowger_platform::secrets::AudioKey;
 
 /// The first bytes of a passage.

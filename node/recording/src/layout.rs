@@ -9,11 +9,11 @@ use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use strowger_cluster::{Cluster, Liveness};
-use strowger_core::ids::RecordingId;
-use strowger_core::named_enum;
-use strowger_core::ports::NodeNumber;
-use strowger_core::recording::archive::ArchiveObject;
 use strowger_media::{OpusReader, RecordingChunk};
+use strowger_model::ids::RecordingId;
+use strowger_model::named_enum;
+use strowger_model::ports::NodeNumber;
+use strowger_model::recording::archive::ArchiveObject;
 use strowger_platform::peer::{BlobChunk, PeerRequest, send_request};
 use strowger_supervisor::task;
 

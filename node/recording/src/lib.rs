@@ -18,7 +18,7 @@
 //!
 //! The node that owns a call writes its sound, and sends each passage to one other node at once. When
 //! another node takes the call over, it goes on in a file of its own. The row of a recording is in the
-//! log (`strowger_core::recording`); a file without a row is deleted.
+//! log (`strowger_model::recording`); a file without a row is deleted.
 //!
 //! The sound is kept as G.711 in two channels, which costs hardly any processor time while calls go on. Of
 //! phones that send G.722 or Opus, only the sound above 4 kHz is lost. An hour takes 58 MB on each of the two

@@ -5,8 +5,8 @@
 use std::io;
 
 use axum::body::Bytes;
-use strowger_core::ids::RecordingId;
 use strowger_media::{OpusWriter, RecordingChunk};
+use strowger_model::ids::RecordingId;
 use strowger_supervisor::task;
 use tokio::sync::mpsc;
 

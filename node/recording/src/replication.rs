@@ -17,14 +17,15 @@ use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
 use strowger_cluster::Cluster;
-use strowger_core::ids::{NodeId, RecordingId};
-use strowger_core::limits::RECORDING_COPIES;
-use strowger_core::ports::{NodeNumber, Table};
-use strowger_core::recording::{AudioReplica, RecordingRow};
-use strowger_core::state::{SharedState, Wake, decode_row};
-use strowger_core::time::TimeMs;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{NodeId, RecordingId};
+use strowger_model::limits::RECORDING_COPIES;
+use strowger_model::ports::{NodeNumber, Table};
+use strowger_model::recording::{AudioReplica, RecordingRow};
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
+use strowger_state::{SharedState, Wake};
 use strowger_supervisor::Inbox;
 use strowger_supervisor::task;
 
@@ -502,7 +503,7 @@ impl Copier {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::{CallId, TenantId};
+    use strowger_model::ids::{CallId, TenantId};
 
     use super::*;
     use crate::chunk::ChunkHeader;

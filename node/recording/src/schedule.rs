@@ -11,9 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use strowger_core::ids::{NodeId, RecordingId};
-use strowger_core::state::Wake;
+use strowger_model::ids::{NodeId, RecordingId};
 use strowger_platform::failure::Backoff;
+use strowger_state::Wake;
 
 use crate::limits;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use strowger_core::ids::{NodeId, RecordingId};
+use strowger_model::ids::{NodeId, RecordingId};
 use strowger_supervisor::blocking;
 
 use crate::catalog::Catalog;

@@ -11,8 +11,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use strowger_core::ids::{AttachmentId, RecordingId};
 use strowger_media::PASSAGE_BYTES;
+use strowger_model::ids::{AttachmentId, RecordingId};
 use strowger_platform::secrets::AudioKey;
 
 use crate::chunk::{self, ChunkHeader};

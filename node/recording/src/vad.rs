@@ -3,8 +3,8 @@
 //! A fixed threshold cannot separate a quiet talker from a noisy line. Noise and hum are stationary, though, so speech is
 //! whatever rises above the recording's own noise floor for a syllable. Doubtful audio counts as speech.
 
-use strowger_core::ids::RecordingId;
 use strowger_media::RecordingChunk;
+use strowger_model::ids::RecordingId;
 
 use crate::catalog::Catalog;
 use crate::layout::{Layout, RATE};

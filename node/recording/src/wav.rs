@@ -6,8 +6,8 @@
 use std::convert::Infallible;
 
 use axum::body::Bytes;
-use strowger_core::ids::RecordingId;
 use strowger_media::{Clip, RecordingChunk};
+use strowger_model::ids::RecordingId;
 use tokio::sync::mpsc;
 
 use super::catalog::Catalog;

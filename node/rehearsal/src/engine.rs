@@ -11,15 +11,15 @@ mod totals;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_core::call::{self, Cause};
-use strowger_core::ids::{CallId, InteractionId, LegId, TrunkName};
-use strowger_core::number::E164;
-use strowger_core::outbound::compliance::read_compliance;
-use strowger_core::site::Site;
-use strowger_core::state::command::{Action, CallArrived, Command, Observation, Reply, SiteApply};
-use strowger_core::state::{FEATURE_LEVEL, State};
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours;
+use strowger_model::call::{self, Cause};
+use strowger_model::command::{Action, CallArrived, Command, Observation, Reply, SiteApply};
+use strowger_model::ids::{CallId, InteractionId, LegId, TrunkName};
+use strowger_model::number::E164;
+use strowger_model::outbound::compliance::read_compliance;
+use strowger_model::ports::FEATURE_LEVEL;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::{OperatorError, code};
 
 use self::campaigns::{Dialer, OutboundCall};
@@ -42,7 +42,7 @@ const REDIALS_MAX: u64 = 3;
 
 enum Event<'r> {
     Act(Action),
-    Break(&'r strowger_core::ids::AgentId, breaks::BreakStep),
+    Break(&'r strowger_model::ids::AgentId, breaks::BreakStep),
     /// A phone answers.
     Answer(CallId, LegId),
     /// Holds only while the call's phase has this serial number.
@@ -79,7 +79,7 @@ pub struct Engine<'r> {
     rehearsal: &'r Rehearsal<'r>,
     centre: &'r Centre,
     site: &'r Site,
-    state: State,
+    state: strowger_engine::Engine,
     now: u64,
     agenda: Agenda<'r>,
     breaks: breaks::Breaks<'r>,
@@ -114,7 +114,7 @@ impl<'r> Engine<'r> {
             rehearsal,
             centre: &scenario.centre,
             site: &scenario.centre.model.site,
-            state: State::default(),
+            state: strowger_engine::Engine::default(),
             now: rehearsal.traffic.start,
             agenda: Agenda::default(),
             breaks: breaks::Breaks::default(),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use strowger_core::ids::TrunkName;
+use strowger_model::ids::TrunkName;
 use strowger_platform::fault::{OperatorError, code};
 
 use crate::input::list;

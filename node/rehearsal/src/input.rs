@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::cell::excerpt;
 use strowger_table::date::DateOrder;

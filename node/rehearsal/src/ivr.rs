@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ids::QueueName;
-use strowger_core::ivr::flow::bot::{BotReport, BotStatus};
-use strowger_core::ivr::flow::direct_dial::DirectDial;
-use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
+use strowger_model::ids::QueueName;
+use strowger_model::ivr::flow::bot::{BotReport, BotStatus};
+use strowger_model::ivr::flow::direct_dial::DirectDial;
+use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer, ScriptRun};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{DigitRule, FlowStep, IvrTarget, Script, Site, Target};
 
 /// Path costs. One menu or flow costs 1, so a caller prefers any path by DTMF to a timeout.
 const TIMEOUT: u32 = 100;

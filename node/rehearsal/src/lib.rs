@@ -28,8 +28,8 @@ use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use strowger_platform::doctor::Output;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::runtime::Output;
 
 use self::engine::{Engine, Run};
 pub use self::options::RehearseOptions;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use jiff::civil::Date;
-use strowger_platform::doctor::Output;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::runtime::Output;
 
 use crate::{limits, time};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ids::QueueName;
-use strowger_core::statistics::tally::{Fact, StatsCounters};
+use strowger_model::ids::QueueName;
+use strowger_model::statistics::tally::{Fact, StatsCounters};
 
 use crate::scenario::Rehearsal;
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use strowger_core::ids::{Extension, QueueName};
-use strowger_core::site::{NumberSpec, Site, Target};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::ids::{Extension, QueueName};
+use strowger_model::site::{NumberSpec, Site, Target};
 use strowger_platform::fault::{OperatorError, code};
 
 use crate::RehearseOptions;

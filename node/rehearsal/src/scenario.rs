@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jiff::civil::{Date, date};
 use jiff::tz::TimeZone;
-use strowger_core::ids::AgentId;
+use strowger_model::ids::AgentId;
 use strowger_planning::shifts::{self, Shift};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Options, Source, Table};

@@ -6,8 +6,8 @@ use std::io::Read;
 use std::net::IpAddr;
 use std::path::Path;
 
-use strowger_core::ids::{AgentId, BlobId, TrunkName};
-use strowger_core::site::{FailoverMode, OutcomeRule, Site, TrunkSpec};
+use strowger_model::ids::{AgentId, BlobId, TrunkName};
+use strowger_model::site::{FailoverMode, OutcomeRule, Site, TrunkSpec};
 use strowger_planning::shifts::alias_key;
 use strowger_platform::fault::OperatorError;
 use strowger_site::limits::SITE_TEXT_BYTES_MAX;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::conversation::Medium;
-use strowger_core::ids::{AccountId, CampaignName, QueueName};
-use strowger_core::site::{CampaignSpec, Site};
+use strowger_model::conversation::Medium;
+use strowger_model::ids::{AccountId, CampaignName, QueueName};
+use strowger_model::site::{CampaignSpec, Site};
 use strowger_platform::fault::{OperatorError, code};
 
 use crate::input::list;

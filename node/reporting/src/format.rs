@@ -1,8 +1,8 @@
 //! Labels, values and links as HTML reports show them.
 
-use strowger_core::conversation::Medium;
-use strowger_core::ivr::speech::Language;
 use strowger_document::Cell;
+use strowger_model::conversation::Medium;
+use strowger_model::ivr::speech::Language;
 use strowger_service::view::call::summary::format_duration;
 use strowger_site::screen_pop_url::escape;
 

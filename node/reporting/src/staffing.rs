@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use strowger_api::CallStats;
-use strowger_core::ids::{AgentId, ClientName};
-use strowger_core::site::{AgentSpec, Site};
-use strowger_core::statistics::tally::permille;
+use strowger_model::ids::{AgentId, ClientName};
+use strowger_model::site::{AgentSpec, Site};
+use strowger_model::statistics::tally::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::visibility::Visibility;

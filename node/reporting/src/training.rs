@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use strowger_api as api;
-use strowger_core::ids::CallId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
-use strowger_core::training::{Training, TrainingRow};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::CallId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::time::TimeMs;
+use strowger_model::training::{Training, TrainingRow};
 use strowger_service::view::quality::training_call;
 
 /// The wanted calls that started in the period, newest first. Blocks.

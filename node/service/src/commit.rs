@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandError;
-use strowger_core::operations::quarantine::QUARANTINE_ALARM;
-use strowger_core::ports::RowsRead;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::operations::quarantine::QUARANTINE_ALARM;
+use strowger_model::ports::RowsRead;
 use strowger_platform::fault::{OperatorError, code};
 use tokio::time::{Instant, sleep};
 
@@ -70,7 +70,7 @@ async fn propose(
 /// request here finds it.
 pub async fn wait_applied(
     context: &NodeContext,
-    is_there: impl Fn(&strowger_core::state::State) -> bool,
+    is_there: impl Fn(&strowger_state::State) -> bool,
 ) {
     let until = Instant::now() + limits::APPLY_WAIT;
     while !is_there(&context.state.read()) && Instant::now() < until {

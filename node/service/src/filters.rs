@@ -3,12 +3,12 @@
 
 use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
 use strowger_api::ops;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::ids::{AgentId, CustomerId};
-use strowger_core::state::State;
 use strowger_dialplan::numbering;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{AgentId, CustomerId};
 use strowger_platform::fault::code;
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 
 use super::NodeContext;
@@ -172,10 +172,10 @@ mod tests {
     use std::collections::BTreeMap;
     use std::sync::Arc;
 
-    use strowger_core::ids::{QueueName, TenantId};
-    use strowger_core::state::SiteRow;
-    use strowger_core::statistics::tally::{StatsRow, Subject};
-    use strowger_core::time::TimeMs;
+    use strowger_model::ids::{QueueName, TenantId};
+    use strowger_model::site::row::SiteRow;
+    use strowger_model::statistics::tally::{StatsRow, Subject};
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

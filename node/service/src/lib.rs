@@ -41,12 +41,11 @@ use strowger_actors::host::ActorHost;
 use strowger_actors::placement::ActorId;
 use strowger_analytics::Analytics;
 use strowger_cluster::Cluster;
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::{BlobId, LegId, NodeId, RecordingId, TenantId, TrunkName};
-use strowger_core::site::Site;
-use strowger_core::state::{SharedState, State, TenantKey};
-use strowger_core::time::TimeMs;
 use strowger_lookup::Lookups;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::ids::{BlobId, LegId, NodeId, RecordingId, TenantId, TenantKey, TrunkName};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
@@ -58,6 +57,8 @@ use strowger_recording::attachments::Attachments;
 use strowger_recording::catalog::Catalog;
 use strowger_sip::ladder::TracedMessage;
 use strowger_speech::tts::TtsEngine;
+use strowger_state::lead_preview::ImportLeads;
+use strowger_state::{SharedState, State};
 use strowger_statistics::mos::MosHistogram;
 use strowger_statistics::rolling::RollingStats;
 use strowger_supervisor::task;
@@ -68,6 +69,8 @@ use crate::pbx::provisioning::ProvisioningServer;
 /// The rest of the node, as the interface sees it.
 #[async_trait]
 pub trait NodeFacade: Send + Sync + 'static {
+    /// The engine's rule for lead imports, which previews run.
+    fn import_leads(&self) -> ImportLeads;
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
     /// RTP port pairs in use.
@@ -469,7 +472,7 @@ impl NodeContext {
 
     /// An id above those of all stored rows.
     pub fn next_id(&self) -> u64 {
-        strowger_core::ids::mint(self.cluster.stats().applied + 1, 0)
+        strowger_model::ids::mint(self.cluster.stats().applied + 1, 0)
     }
 
     /// The audio files of the active sites and outage notices.

@@ -1,6 +1,6 @@
 //! Reads a table from its end: the newest rows first.
 
-use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_model::ports::{Row, RowsRead, Table};
 
 use crate::limits;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_core::ids::TenantId;
-use strowger_core::site::Site;
-use strowger_core::state::SiteRow;
+use strowger_model::ids::TenantId;
+use strowger_model::site::Site;
+use strowger_model::site::row::SiteRow;
 use strowger_platform::fault::{OperatorError, code};
 
 use crate::error::ApiError;

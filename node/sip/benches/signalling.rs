@@ -1,7 +1,7 @@
 //! Cost of parsing and of whole calls. `calls` runs a bare back-to-back user agent between a
 //! caller and a callee on loopback and reports the CPU time of all three endpoints together,
 //! kernel included. The two legs of the B2BUA are half of the four legs measured.
-#![allow(clippy::unwrap_used, missing_docs)]
+#![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
 use criterion::{Criterion, criterion_group, criterion_main};

@@ -1,9 +1,9 @@
 //! The keys that all channel accounts share, and the capacity of agents.
 
-use strowger_core::conversation::Medium;
-use strowger_core::ids::AccountId;
-use strowger_core::limits::{CAPACITY_MAX, LABEL_BYTES};
-use strowger_core::site::AccountSpec;
+use strowger_model::conversation::Medium;
+use strowger_model::ids::AccountId;
+use strowger_model::limits::{CAPACITY_MAX, LABEL_BYTES};
+use strowger_model::site::AccountSpec;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, SiteKey, fill};

@@ -1,12 +1,12 @@
 //! Campaigns: lists of calls that agents make, as a site file names them.
 
 use jiff::tz::TimeZone;
-use strowger_core::crm::formula::Formula;
-use strowger_core::ids::{AgentId, CampaignName, TrunkName};
-use strowger_core::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
-use strowger_core::outbound::dial_result::DialResult;
-use strowger_core::site::{CampaignSpec, Retry, Site};
-use strowger_core::time::TimeMs;
+use strowger_model::crm::formula::Formula;
+use strowger_model::ids::{AgentId, CampaignName, TrunkName};
+use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::site::{CampaignSpec, Retry, Site};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

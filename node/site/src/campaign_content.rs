@@ -2,11 +2,11 @@
 
 mod check;
 
-use strowger_core::conversation::Medium;
-use strowger_core::ids::AccountId;
-use strowger_core::ivr::flow::lookup::CALLER;
-use strowger_core::outbound::recipient::BUILT_IN;
-use strowger_core::site::{CampaignSpec, VariantSpec};
+use strowger_model::conversation::Medium;
+use strowger_model::ids::AccountId;
+use strowger_model::ivr::flow::lookup::CALLER;
+use strowger_model::outbound::recipient::BUILT_IN;
+use strowger_model::site::{CampaignSpec, VariantSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

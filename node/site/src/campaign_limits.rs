@@ -2,8 +2,8 @@
 //!
 //! A supervisor's lower value is kept apart, in `supervisor_limits`, so that the administrator's stays known.
 
-use strowger_core::limits::ATTEMPTS_PER_WEEK_MAX;
-use strowger_core::site::CampaignSpec;
+use strowger_model::limits::ATTEMPTS_PER_WEEK_MAX;
+use strowger_model::site::CampaignSpec;
 use strowger_platform::fault::OperatorError;
 
 use crate::read::{Part, invalid_value};

@@ -1,8 +1,8 @@
 //! Keys of a trunk whose carrier wants a registration or a password, and how numbers are written
 //! there.
 
-use strowger_core::ids::TrunkName;
-use strowger_core::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
+use strowger_model::ids::TrunkName;
+use strowger_model::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_sip::message::{Scheme, Uri};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::{ClientName, TrunkName};
-use strowger_core::site::Site;
+use strowger_model::ids::{ClientName, TrunkName};
+use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{NumberKey, TrunkKey};

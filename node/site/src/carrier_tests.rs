@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::codec::Codec;
-use strowger_core::ids::TrunkName;
-use strowger_core::site::{Account, DialFormat, TrunkAuth, TrunkDtmfMode};
+use strowger_model::codec::Codec;
+use strowger_model::ids::TrunkName;
+use strowger_model::site::{Account, DialFormat, TrunkAuth, TrunkDtmfMode};
 use strowger_platform::fault::OperatorError;
 
 use super::ParsedSite;

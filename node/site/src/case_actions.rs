@@ -6,10 +6,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use strowger_core::conversation::Medium;
-use strowger_core::crm::case::{CaseAction, CaseEffect, CaseState, CaseTrigger};
-use strowger_core::ids::{AccountId, KindName};
-use strowger_core::limits::CASE_ACTIONS;
+use strowger_model::conversation::Medium;
+use strowger_model::crm::case::{CaseAction, CaseEffect, CaseState, CaseTrigger};
+use strowger_model::ids::{AccountId, KindName};
+use strowger_model::limits::CASE_ACTIONS;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, fill, non_default_values, one_of};

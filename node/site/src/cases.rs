@@ -1,10 +1,10 @@
 //! Kinds of case as a site file declares them, with their steps, fields and owners.
 
-use strowger_core::crm::CaseSpec;
-use strowger_core::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in_kinds};
-use strowger_core::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
-use strowger_core::limits as core_limits;
-use strowger_core::site::Site;
+use strowger_model::crm::CaseSpec;
+use strowger_model::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in_kinds};
+use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
+use strowger_model::limits as core_limits;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

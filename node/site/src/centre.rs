@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::acd::skill::{LEVEL_MAX, SkillRule};
-use strowger_core::crm::case::CaseOwner;
-use strowger_core::ids::{AgentId, QueueName, SkillName, TeamName};
-use strowger_core::limits as core_limits;
-use strowger_core::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep};
+use strowger_model::acd::skill::{LEVEL_MAX, SkillRule};
+use strowger_model::crm::case::CaseOwner;
+use strowger_model::ids::{AgentId, QueueName, SkillName, TeamName};
+use strowger_model::limits as core_limits;
+use strowger_model::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -37,7 +37,7 @@ pub(super) struct NameRefs {
     /// Owners that kinds of case name, each with its place.
     pub(super) owners: Vec<(CaseOwner, String)>,
     /// The actions of case types.
-    pub(super) case_actions: Vec<(strowger_core::ids::KindName, Located<String>)>,
+    pub(super) case_actions: Vec<(strowger_model::ids::KindName, Located<String>)>,
     /// Campaigns that kinds of case name.
     pub(super) campaigns: Vec<Located<String>>,
 }

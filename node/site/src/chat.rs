@@ -1,8 +1,8 @@
 //! `[[chat]]`: web chat accounts.
 
 use rustls::pki_types::ServerName;
-use strowger_core::conversation::Medium;
 use strowger_dialplan::numbering::strip_separators;
+use strowger_model::conversation::Medium;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

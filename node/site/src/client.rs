@@ -1,7 +1,7 @@
 //! Client companies of a site file, for which its agents answer calls.
 
-use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
+use strowger_model::ids::{ClientName, QueueName};
+use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -251,7 +251,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::RecordRule;
+    use strowger_model::site::RecordRule;
 
     use super::super::{read, tests::wav};
     use super::*;

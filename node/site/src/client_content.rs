@@ -1,7 +1,7 @@
 //! Outcomes, scripts and FAQs that belong to a client, and the check that nothing else refers to them.
 
-use strowger_core::ids::ClientName;
-use strowger_core::site::{PricedUnit, Site};
+use strowger_model::ids::ClientName;
+use strowger_model::site::{PricedUnit, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

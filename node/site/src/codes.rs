@@ -1,9 +1,9 @@
 //! The codes that phones dial, as a site may change them.
 
-use strowger_core::ids::Extension;
-use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::pbx::dial_plan::FeatureCode;
-use strowger_core::site::{FeatureCodes, Site};
+use strowger_model::ids::Extension;
+use strowger_model::pbx::blf::BlfToggle;
+use strowger_model::pbx::dial_plan::FeatureCode;
+use strowger_model::site::{FeatureCodes, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,6 +1,6 @@
 //! `[[connector]]`: messengers that attach through the connector API.
 
-use strowger_core::conversation::Medium;
+use strowger_model::conversation::Medium;
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::{OperatorError, code};
 

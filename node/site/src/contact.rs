@@ -1,10 +1,10 @@
 //! The phonebook in a site file: `[[contact]]`, and unlisted extensions.
 
-use strowger_core::call::Caller;
-use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::site::{SharedContact, Site};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::call::Caller;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::site::{SharedContact, Site};
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{ExtensionKey, SiteKey, fill};

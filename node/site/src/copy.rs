@@ -1,8 +1,8 @@
 //! Tables of customers that the exchange copies by itself, as a site file names them.
 
 use axum::http::Uri;
-use strowger_core::ids::CopyName;
-use strowger_core::site::{SyncSource, SyncSpec};
+use strowger_model::ids::CopyName;
+use strowger_model::site::{SyncSource, SyncSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,8 +1,8 @@
 //! `[[credential]]`: API keys, Basic authentication and OAuth 2 for outbound HTTP requests.
 
 use axum::http::HeaderName;
-use strowger_core::ids::{AccountId, CopyName, LookUpName};
-use strowger_core::site::{AccountSpec, CredentialSpec, Site};
+use strowger_model::ids::{AccountId, CopyName, LookUpName};
+use strowger_model::site::{AccountSpec, CredentialSpec, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

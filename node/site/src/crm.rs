@@ -1,7 +1,7 @@
 //! The part of a site file about the country: how numbers are written there.
 
-use strowger_core::countries;
-use strowger_core::site::Numbering;
+use strowger_model::countries;
+use strowger_model::site::Numbering;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
@@ -125,7 +125,7 @@ fn digits(text: &Located<String>, example: &str) -> Result<String, OperatorError
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::Site;
+    use strowger_model::site::Site;
 
     use super::super::{hours, read, read_collecting_errors};
     use super::*;

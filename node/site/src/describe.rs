@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SiteReport, SiteTopic};
-use strowger_core::crm::case::CaseEffect;
-use strowger_core::ids::{
+use strowger_dialplan::numbering;
+use strowger_model::crm::case::CaseEffect;
+use strowger_model::ids::{
     ClientName, Extension, FlowName, GroupName, HoursName, LookUpName, MenuName, QueueName,
     ReportName, TrunkName, WebhookName,
 };
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::site::{
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::site::{
     AfterHoursAction, AgentSpec, AttendantSpec, CallerId, ClientSpec, DialFormat, DigitRule,
     EncryptionPolicy, ExtensionSpec, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MenuSpec,
     NumberSpec, QueueSpec, ReportSpec, RingGroupSpec, RingOrder, Script, Site, Target, TrunkSpec,
     WebhookSpec,
 };
-use strowger_dialplan::numbering;
 
 use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
 use crate::warnings;
@@ -190,7 +190,7 @@ fn mailboxes(site: &Site) -> Vec<String> {
             let members = range::collapse(
                 spec.members
                     .iter()
-                    .map(strowger_core::ids::Extension::as_str),
+                    .map(strowger_model::ids::Extension::as_str),
             )
             .join(", ");
             lines.push(format!("box {name}: shared with {members}"));
@@ -472,7 +472,7 @@ fn outside(site: &Site) -> Vec<String> {
             route
                 .extensions
                 .iter()
-                .map(strowger_core::ids::Extension::as_str),
+                .map(strowger_model::ids::Extension::as_str),
         );
         parts.extend(members.map(|members| format!("only for {members}")));
         lines.push(parts.join("; "));

@@ -1,7 +1,7 @@
 //! The dialer keys of `[[campaign]]`: preview, predictive pacing, blending and local calling hours.
 
-use strowger_core::conversation::Medium;
-use strowger_core::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
+use strowger_model::conversation::Medium;
+use strowger_model::site::{CampaignSpec, DialerSpec, DiallingMode, Site};
 use strowger_platform::fault::OperatorError;
 
 use super::keys::SiteKey;
@@ -163,7 +163,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use jiff::tz::TimeZone;
-    use strowger_core::time::TimeMs;
+    use strowger_model::time::TimeMs;
 
     use super::super::read;
     use super::*;

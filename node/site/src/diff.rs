@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
 use std::net::IpAddr;
 
-use strowger_core::crm::FieldSpec;
-use strowger_core::ids::{AgentId, Extension, QueueName, WebhookName};
-use strowger_core::pbx::provisioning::PhoneSpec;
-use strowger_core::site::{
+use strowger_model::crm::FieldSpec;
+use strowger_model::ids::{AgentId, Extension, QueueName, WebhookName};
+use strowger_model::keys::{account_secret, lookup_secret, webhook_secret};
+use strowger_model::pbx::provisioning::PhoneSpec;
+use strowger_model::site::{
     DesktopSpec, NatSpec, PauseSpec, RateSpec, RouteSpec, SegmentSpec, Site, ValueSpec,
 };
-use strowger_core::state::engine::store::{account_secret, lookup_secret, webhook_secret};
 
 use super::keys::SiteKey;
 use super::{
@@ -532,7 +532,7 @@ fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
 }
 
 fn accounts(lines: &mut Vec<String>, old: &Site, new: &Site) {
-    for medium in strowger_core::conversation::Medium::ALL {
+    for medium in strowger_model::conversation::Medium::ALL {
         let [old, new] = [old, new].map(|site| {
             let accounts = site.accounts.iter().filter(|(id, _)| id.medium() == medium);
             let keys = [super::account::ACCOUNT, super::account::keys(medium)];

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit, is_sentence};
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use toml_edit::{DocumentMut, Table};
 

@@ -1,7 +1,7 @@
 //! `[[email]]`: mailboxes that are read by IMAP and answered by SMTP.
 
-use strowger_core::conversation::{Medium, MessageContent};
-use strowger_core::site::EmailSpec;
+use strowger_model::conversation::{Medium, MessageContent};
+use strowger_model::site::EmailSpec;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server::{Endpoint, can_send_password, is_address, is_server_url};
 use strowger_platform::toml_reader::Located;

@@ -1,8 +1,8 @@
 //! The keys of `[[email]]` that decide what is queued, and where: the start date, history and routing rules.
 
 use jiff::civil::Date;
-use strowger_core::limits::{LABEL_BYTES, PRIORITY_MAX};
-use strowger_core::site::EmailRule;
+use strowger_model::limits::{LABEL_BYTES, PRIORITY_MAX};
+use strowger_model::site::EmailRule;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

@@ -1,9 +1,9 @@
 //! Emergency numbers: those of the tenant's country, and those the site adds. Nothing else may have
 //! them, because phones that dial one reach the emergency service.
 
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::Site;
 use strowger_dialplan::numbering;
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,6 +1,6 @@
 //! Fax lines in a site file.
 
-use strowger_core::site::FaxSpec;
+use strowger_model::site::FaxSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::HoursName;
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::site::{Script, Target};
+use strowger_model::ids::HoursName;
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::site::{Script, Target};
 use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{SiteKey, fill};

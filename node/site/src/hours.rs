@@ -6,9 +6,9 @@
 //! twice.
 
 use jiff::tz::TimeZone;
-use strowger_core::ids::HoursName;
-use strowger_core::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
-use strowger_core::site::AfterHoursAction;
+use strowger_model::ids::HoursName;
+use strowger_model::pbx::business_hours::{DAY_MIN, HoursSpec, Span};
+use strowger_model::site::AfterHoursAction;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

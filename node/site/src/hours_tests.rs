@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use crate::read;
 use jiff::civil::Date;
-use strowger_core::ids::HoursName;
-use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
-use strowger_core::site::{AfterHoursAction, Site, Target};
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::{open_times, open_times_on};
+use strowger_model::ids::HoursName;
+use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
+use strowger_model::site::{AfterHoursAction, Site, Target};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 
 const HEAD: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n\

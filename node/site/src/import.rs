@@ -9,11 +9,11 @@ mod follow_me;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::{Extension, MailboxName};
-use strowger_core::pbx::follow_me::FollowMeChange;
-use strowger_core::site::{ExtensionSpec, MailboxSpec, Site, Target};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering;
+use strowger_model::ids::{Extension, MailboxName};
+use strowger_model::pbx::follow_me::FollowMeChange;
+use strowger_model::site::{ExtensionSpec, MailboxSpec, Site, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_table::pbx::{self, User};

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::{SITE_LANGUAGES, SITE_SECRET_KEYS, is_prompt_set_file};
-use strowger_core::ids::{
+use strowger_model::ids::{
     AccountId, BlobId, CopyName, CrmName, LookUpName, TrunkName, WebhookName,
 };
-use strowger_core::site::{Account, CredentialSpec, Site, TurnSpec};
+use strowger_model::site::{Account, CredentialSpec, Site, TurnSpec};
 
 use super::files::collect_paths;
 use super::{ParsedSite, language, users};
@@ -78,7 +78,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
                 "look_up" => SecretOwner::LookUp(LookUpName::from(name)),
                 "copy" => SecretOwner::LookUp(CopyName::from(name).secret()),
                 "transcription" => {
-                    SecretOwner::LookUp(strowger_core::site::TranscriptionSpec::secret(name))
+                    SecretOwner::LookUp(strowger_model::site::TranscriptionSpec::secret(name))
                 }
                 "crm" => SecretOwner::LookUp(CrmName::from(name).secret()),
                 "webhook" => SecretOwner::Webhook(WebhookName::from(name)),
@@ -166,7 +166,7 @@ fn is_word(path: &str, folders: &[&str]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::Extension;
+    use strowger_model::ids::Extension;
 
     use super::super::{read, tests::wav};
     use super::*;

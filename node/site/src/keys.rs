@@ -5,19 +5,19 @@
 use std::ops::RangeInclusive;
 
 use strowger_api::{SITE_FILE_KEYS, SITE_SPOKEN};
-use strowger_core::ids::BlobId;
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::pbx::parking::ParkSpec;
-use strowger_core::pbx::transfer::FailedTransfer;
-use strowger_core::site::{
+use strowger_model::ids::BlobId;
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::pbx::parking::ParkSpec;
+use strowger_model::pbx::transfer::FailedTransfer;
+use strowger_model::site::{
     AgentSpec, CallbackOrder, DiallingMode, EncryptionPolicy, ExtensionSpec, FailoverMode,
     FromUserMode, MonitoringVisibility, NatSpec, NumberSpec, OutcomeRule, PauseSpec, PrivacyLevel,
     Provisioning, QueueSpec, ReceiptIds, RecordRule, RelaxStep, ReportBy, ReportChart, ReportEvery,
     ReportFormat, ReportOf, RingOrder, RouteSpec, Site, SmsAlphabet, SmsProtocol, Strategy,
     TrunkAuth, TrunkDtmfMode, TrunkSpec,
 };
-use strowger_core::statistics::tally::Formula;
-use strowger_core::targets::metric::Metric;
+use strowger_model::statistics::tally::Formula;
+use strowger_model::targets::metric::Metric;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,11 +1,11 @@
 //! Fields of customers, and kinds of record with their fields, as a site file declares them.
 
 use strowger_api::customer_column;
-use strowger_core::crm::formula::is_reserved_word;
-use strowger_core::crm::record::{self, built_in_kinds};
-use strowger_core::crm::{FieldSpec, FieldType, KindSpec, customer};
-use strowger_core::ids::KindName;
-use strowger_core::site::Site;
+use strowger_model::crm::formula::is_reserved_word;
+use strowger_model::crm::record::{self, built_in_kinds};
+use strowger_model::crm::{FieldSpec, FieldType, KindSpec, customer};
+use strowger_model::ids::KindName;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

@@ -1,10 +1,10 @@
 //! `[[target]]` and `[[canary]]` in a site file.
 
-use strowger_core::limits::{CANARIES, CANARY_SAMPLE, TARGETS};
-use strowger_core::site::{Script, Target};
-use strowger_core::targets::canary::CanarySpec;
-use strowger_core::targets::metric::{Driver, Metric};
-use strowger_core::targets::{TargetSpec, percent_text};
+use strowger_model::limits::{CANARIES, CANARY_SAMPLE, TARGETS};
+use strowger_model::site::{Script, Target};
+use strowger_model::targets::canary::CanarySpec;
+use strowger_model::targets::metric::{Driver, Metric};
+use strowger_model::targets::{TargetSpec, percent_text};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;

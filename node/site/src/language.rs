@@ -7,10 +7,10 @@ use std::path::{Component, Path};
 use std::rc::Rc;
 
 use strowger_api::SITE_WORD_SOUNDS;
-use strowger_core::ids::BlobId;
-use strowger_core::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
-use strowger_core::ivr::speech::Language;
-use strowger_core::ivr::value::ValueKind;
+use strowger_model::ids::BlobId;
+use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
+use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::value::ValueKind;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_speech::lexicon::{self, PromptSet, PromptSetError, PromptSetFiles};
@@ -288,8 +288,8 @@ pub(super) fn content_hash(own: &CustomPromptSet) -> BlobId {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::ivr::text::TextSpec;
-    use strowger_core::site::{FlowStep, Site};
+    use strowger_model::ivr::text::TextSpec;
+    use strowger_model::site::{FlowStep, Site};
 
     use super::super::{ParsedSite, read, tests::wav};
     use strowger_platform::fault::OperatorError;

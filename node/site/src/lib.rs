@@ -106,8 +106,8 @@ pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
-use strowger_core::site::Site;
+use strowger_model::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
 use strowger_speech::tts::of_site::{StubSynthesizer, Synthesizer};

@@ -6,14 +6,14 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::countries::{self, LocalNumberLength};
-use strowger_core::pbx::dial_plan::outbound_route;
-use strowger_core::security::usage::ISLANDS;
-use strowger_core::site::{
+use strowger_dialplan::numbering;
+use strowger_model::countries::{self, LocalNumberLength};
+use strowger_model::pbx::dial_plan::outbound_route;
+use strowger_model::security::usage::ISLANDS;
+use strowger_model::site::{
     ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site, TrunkSpec,
 };
-use strowger_core::time::TimeMs;
-use strowger_dialplan::numbering;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

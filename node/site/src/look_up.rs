@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use axum::http::Uri;
-use strowger_core::ids::LookUpName;
-use strowger_core::limits::LOOK_UP_FIELDS;
-use strowger_core::site::{LookupSource, LookupSpec};
 use strowger_lookup::http::KEY;
+use strowger_model::ids::LookUpName;
+use strowger_model::limits::LOOK_UP_FIELDS;
+use strowger_model::site::{LookupSource, LookupSpec};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::http_client::parse_ca_certificates;
 use strowger_platform::toml_reader::Located;

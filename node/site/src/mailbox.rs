@@ -1,8 +1,8 @@
 //! Mailboxes of a site file.
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{Callback, MailboxOwner, MailboxSpec};
-use strowger_core::voicemail::pin::PIN_LENGTH;
+use strowger_model::ids::Extension;
+use strowger_model::site::{Callback, MailboxOwner, MailboxSpec};
+use strowger_model::voicemail::pin::PIN_LENGTH;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;
@@ -214,8 +214,8 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::ids::MailboxName;
-    use strowger_core::site::{Script, Target};
+    use strowger_model::ids::MailboxName;
+    use strowger_model::site::{Script, Target};
 
     use super::super::read;
 

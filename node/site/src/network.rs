@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use strowger_core::site::{NetworkSpec, Site};
+use strowger_model::site::{NetworkSpec, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,7 +1,7 @@
 //! The night mode keys of `[[hours]]`.
 
-use strowger_core::ids::{Extension, HoursName};
-use strowger_core::pbx::dial_plan::FeatureCode;
+use strowger_model::ids::{Extension, HoursName};
+use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{AfterHoursAction, Site, Target};
+use strowger_model::ids::Extension;
+use strowger_model::site::{AfterHoursAction, Site, Target};
 use strowger_platform::fault::OperatorError;
 
 use super::{ParsedSite, describe};

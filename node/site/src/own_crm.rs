@@ -1,8 +1,8 @@
 //! Customers who stay in a company's own system, as a site file says it: where their cards come from, and where
 //! calls are written.
 
-use strowger_core::ids::{CrmName, LookUpName};
-use strowger_core::site::{CallLogTarget, CrmSpec, LookupSource};
+use strowger_model::ids::{CrmName, LookUpName};
+use strowger_model::site::{CallLogTarget, CrmSpec, LookupSource};
 use strowger_platform::egress::signing_key;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::ids::Extension;
-use strowger_core::limits::PAGE_MEMBERS;
-use strowger_core::pbx::dial_plan::FeatureCode;
-use strowger_core::site::PageSpec;
+use strowger_model::ids::Extension;
+use strowger_model::limits::PAGE_MEMBERS;
+use strowger_model::pbx::dial_plan::FeatureCode;
+use strowger_model::site::PageSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

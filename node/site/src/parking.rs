@@ -1,7 +1,7 @@
 //! Parking places of a site file.
 
-use strowger_core::ids::Extension;
-use strowger_core::pbx::parking::ParkSpec;
+use strowger_model::ids::Extension;
+use strowger_model::pbx::parking::ParkSpec;
 use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{ParkKey, fill};

@@ -5,9 +5,9 @@
 
 use std::sync::LazyLock;
 
-use strowger_core::countries;
-use strowger_core::site::NumberRule;
 use strowger_dialplan::phone;
+use strowger_model::countries;
+use strowger_model::site::NumberRule;
 
 /// Beginnings of such numbers by calling code, without the prefix that is dialled inside the country.
 const PREMIUM: &[(&str, &[&str])] = &[

@@ -1,7 +1,7 @@
 //! The agreement with a client company: the service level, and the prices. Its monthly statements are made by it.
 
-use strowger_core::conversation::Medium;
-use strowger_core::site::{ClientSpec, PriceSpec, PricedUnit};
+use strowger_model::conversation::Medium;
+use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -259,13 +259,13 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::ids::ClientName;
-    use strowger_core::site::{ReportBy, ReportEvery};
+    use strowger_model::ids::ClientName;
+    use strowger_model::site::{ReportBy, ReportEvery};
 
     use super::*;
 
     /// A site with a client company that has these keys, and with these sections more.
-    fn site(keys: &str, more: &str) -> Result<strowger_core::site::Site, OperatorError> {
+    fn site(keys: &str, more: &str) -> Result<strowger_model::site::Site, OperatorError> {
         let text = format!(
             r#"[cluster]
 service_addresses = ["192.0.2.1"]

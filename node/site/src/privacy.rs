@@ -1,6 +1,6 @@
 //! How much of people outside each role is shown, as a site file says it.
 
-use strowger_core::site::Privacy;
+use strowger_model::site::Privacy;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, fill};

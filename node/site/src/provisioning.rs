@@ -1,9 +1,9 @@
 //! Phones that set themselves up: the networks they are in, their lamps, and templates of the
 //! site's own.
 
-use strowger_core::ids::BlobId;
-use strowger_core::limits::PHONE_LAMPS;
-use strowger_core::site::{PhoneModel, Provisioning, Target};
+use strowger_model::ids::BlobId;
+use strowger_model::limits::PHONE_LAMPS;
+use strowger_model::site::{PhoneModel, Provisioning, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -184,9 +184,9 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::ids::{Extension, Mac};
-    use strowger_core::pbx::provisioning::PhoneSpec;
-    use strowger_core::site::Site;
+    use strowger_model::ids::{Extension, Mac};
+    use strowger_model::pbx::provisioning::PhoneSpec;
+    use strowger_model::site::Site;
 
     use super::super::{diff, read};
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use strowger_core::site::NatSpec;
+use strowger_model::site::NatSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

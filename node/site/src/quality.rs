@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::conversation::Medium;
-use strowger_core::crm::Direction;
-use strowger_core::ids::{AgentId, QueueName, TeamName};
-use strowger_core::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
-use strowger_core::quality::review::VOICE;
-use strowger_core::quality::scorecard::{Criterion, SamplingRule, Scorecard};
+use strowger_model::conversation::Medium;
+use strowger_model::crm::Direction;
+use strowger_model::ids::{AgentId, QueueName, TeamName};
+use strowger_model::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
+use strowger_model::quality::review::VOICE;
+use strowger_model::quality::scorecard::{Criterion, SamplingRule, Scorecard};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use strowger_core::ids::{BlobId, Extension, SpeechId, TenantId};
-use strowger_core::ivr::value::ValueKind;
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{AfterHoursAction, ExtensionSpec, NumberSpec, Script, Site, Target};
+use strowger_model::ids::{BlobId, Extension, SpeechId, TenantId};
+use strowger_model::ivr::value::ValueKind;
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::{AfterHoursAction, ExtensionSpec, NumberSpec, Script, Site, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, Section};
 use strowger_speech::tts::of_site::Synthesizer;
@@ -117,7 +117,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
     GlobalKey::number(
         "attempts_per_week",
         "7",
-        1..=strowger_core::limits::ATTEMPTS_PER_WEEK_MAX,
+        1..=strowger_model::limits::ATTEMPTS_PER_WEEK_MAX,
         "maximum [attempts per person](../supervisors/dial-results.md#attempt-caps) within seven days, across all campaigns; unlimited by default",
         |site| &mut site.records.attempts_per_week,
     ).since(3),

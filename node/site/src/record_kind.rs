@@ -1,8 +1,8 @@
 //! Kinds of records as the interface shows them.
 
 use strowger_api as api;
-use strowger_core::crm::{FieldSpec, FieldType};
-use strowger_core::site::Site;
+use strowger_model::crm::{FieldSpec, FieldType};
+use strowger_model::site::Site;
 
 /// A kind of record with its fields.
 pub fn kind(name: &str, title: &str, fields: &[FieldSpec]) -> api::Kind {

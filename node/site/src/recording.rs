@@ -1,7 +1,7 @@
 //! Keys of a site file for recordings of calls.
 
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, GlobalKey, NumberKey, QueueKey, SiteKey};
@@ -129,7 +129,7 @@ pub(super) fn check(
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::RecordRule;
+    use strowger_model::site::RecordRule;
 
     use super::super::{read, tests::wav};
     use super::*;

@@ -1,10 +1,10 @@
 //! The reference of the site file, made from the tables of its keys.
 
-use strowger_core::crm::case::appointment::StationSpec;
-use strowger_core::crm::{CaseSpec, FieldSpec, KindSpec};
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::pbx::parking::ParkSpec;
-use strowger_core::site::{
+use strowger_model::crm::case::appointment::StationSpec;
+use strowger_model::crm::{CaseSpec, FieldSpec, KindSpec};
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::pbx::parking::ParkSpec;
+use strowger_model::site::{
     AgentScriptSpec, AgentScriptStep, AgentSpec, CampaignSpec, ClientSpec, CrmSpec, ExtensionSpec,
     FeatureCodes, FlowSpec, LookupSpec, MailboxOwner, MailboxSpec, MenuSpec, NatSpec, NumberSpec,
     PauseSpec, Privacy, Provisioning, QueueSpec, RateSpec, RelaxStep, ReportSpec, RingGroupSpec,
@@ -135,42 +135,42 @@ fn build() -> Reference {
         "[[chat]]",
         "Web chat accounts. See [web chat](../operators/web-chat.md).",
         &[super::account::ACCOUNT, super::chat::CHAT],
-        &strowger_core::site::AccountSpec::new(strowger_core::conversation::Medium::Chat),
+        &strowger_model::site::AccountSpec::new(strowger_model::conversation::Medium::Chat),
     );
     section(
         into,
         "[[page]]",
         "Paging groups. See [paging and intercom](../operators/paging.md).",
         &[super::paging::PAGE],
-        &strowger_core::site::PageSpec::default(),
+        &strowger_model::site::PageSpec::default(),
     );
     section(
         into,
         "[[transcription]]",
         "Speech-to-text endpoints. See [transcripts](../supervisors/transcripts.md).",
         &[super::transcription::TRANSCRIPTION],
-        &strowger_core::site::TranscriptionSpec::default(),
+        &strowger_model::site::TranscriptionSpec::default(),
     );
     section(
         into,
         "[[keyword]]",
         "Phrases that send a call to review. See [transcripts](../supervisors/transcripts.md).",
         &[super::transcription::KEYWORD],
-        &strowger_core::site::KeywordSpec::default(),
+        &strowger_model::site::KeywordSpec::default(),
     );
     section(
         into,
         "[[training]]",
         "Scripts of [training calls](../supervisors/training-calls.md).",
         &[super::training::TRAINING],
-        &strowger_core::site::ScenarioSpec::default(),
+        &strowger_model::site::ScenarioSpec::default(),
     );
     section(
         into,
         "[[fax]]",
         "Fax lines. See [fax](../operators/fax.md).",
         &[super::fax::FAX],
-        &strowger_core::site::FaxSpec::default(),
+        &strowger_model::site::FaxSpec::default(),
     );
     section(
         into,
@@ -225,7 +225,7 @@ fn build() -> Reference {
     );
     let steps = &[script::STEP, script::record::KEYS];
     table(into, steps, &script::FlowStepDraft::default());
-    let server = strowger_core::site::StreamSpec::default();
+    let server = strowger_model::site::StreamSpec::default();
     section(
         into,
         "[[bot]]",
@@ -291,21 +291,21 @@ fn build() -> Reference {
         "[[target]]",
         "KPI goals that are checked daily. See [targets](../supervisors/targets.md).",
         &[super::kpi::TARGET],
-        &strowger_core::targets::TargetSpec::default(),
+        &strowger_model::targets::TargetSpec::default(),
     );
     section(
         into,
         "[[canary]]",
         "Gradual release of a menu or flow. See [IVR canaries](../operators/ivr-canary.md).",
         &[super::kpi::CANARY],
-        &strowger_core::targets::canary::CanarySpec::default(),
+        &strowger_model::targets::canary::CanarySpec::default(),
     );
     section(
         into,
         "[[saved_report]]",
         "An SQL query with a chart. See [saved reports](../supervisors/sql.md#saved-reports).",
         &[super::saved_report::SAVED_REPORT],
-        &strowger_core::site::SavedReportSpec::default(),
+        &strowger_model::site::SavedReportSpec::default(),
     );
     section(
         into,
@@ -408,7 +408,7 @@ fn build() -> Reference {
         "[[contact]]",
         "Shared contacts in the [phonebook](../operators/phonebook.md).",
         &[super::contact::CONTACT],
-        &strowger_core::site::SharedContact::default(),
+        &strowger_model::site::SharedContact::default(),
     );
     section(
         into,
@@ -436,7 +436,8 @@ fn build() -> Reference {
 }
 
 fn connectors(into: &mut Reference) {
-    use strowger_core::{conversation::Medium, site::AccountSpec};
+    use strowger_model::conversation::Medium;
+    use strowger_model::site::AccountSpec;
     section(
         into,
         "[[email]]",
@@ -448,7 +449,7 @@ fn connectors(into: &mut Reference) {
     table(
         into,
         &[super::email_intake::RULE],
-        &strowger_core::site::EmailRule::default(),
+        &strowger_model::site::EmailRule::default(),
     );
     let (common, sms) = (super::account::ACCOUNT, AccountSpec::new(Medium::Sms));
     let (smpp, gateways) =

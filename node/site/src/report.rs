@@ -1,7 +1,7 @@
 //! Reports that the exchange writes by itself, as a site file names them.
 
-use strowger_core::ids::ReportName;
-use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+use strowger_model::ids::ReportName;
+use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::mail_server;
 

@@ -1,8 +1,8 @@
 //! Ring groups of a site file.
 
-use strowger_core::ids::GroupName;
-use strowger_core::limits::RING_GROUP_MEMBERS;
-use strowger_core::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
+use strowger_model::ids::GroupName;
+use strowger_model::limits::RING_GROUP_MEMBERS;
+use strowger_model::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
@@ -162,7 +162,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::Target;
+    use strowger_model::site::Target;
 
     use super::super::read;
 

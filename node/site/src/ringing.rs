@@ -1,6 +1,6 @@
 //! The keys for distinctive ring, caller name prefixes and outside phones.
 
-use strowger_core::site::{AgentSpec, NumberSpec, RingGroupSpec};
+use strowger_model::site::{AgentSpec, NumberSpec, RingGroupSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,8 +1,8 @@
 //! Conference rooms of a site file.
 
-use strowger_core::ids::Extension;
-use strowger_core::limits::CONFERENCE_PARTIES;
-use strowger_core::site::RoomSpec;
+use strowger_model::ids::Extension;
+use strowger_model::limits::CONFERENCE_PARTIES;
+use strowger_model::site::RoomSpec;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
@@ -205,7 +205,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::ivr::speech::Language;
+    use strowger_model::ivr::speech::Language;
 
     use super::super::read;
 

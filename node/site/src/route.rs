@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use strowger_core::ids::Extension;
-use strowger_core::pbx::dial_pattern::DialPattern;
-use strowger_core::site::RouteSpec;
+use strowger_model::ids::Extension;
+use strowger_model::pbx::dial_pattern::DialPattern;
+use strowger_model::site::RouteSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

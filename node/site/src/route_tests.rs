@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::Caller;
-use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::site::Site;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::call::Caller;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::site::Site;
 
 use super::diff::difference;
 use super::read;

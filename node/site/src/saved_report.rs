@@ -1,7 +1,7 @@
 //! `[[saved_report]]`: an SQL query with a chart.
 
 use strowger_analytics::query::{self, limits::SERIES_MAX};
-use strowger_core::site::{ReportChart, SavedReportSpec};
+use strowger_model::site::{ReportChart, SavedReportSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

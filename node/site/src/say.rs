@@ -2,11 +2,11 @@
 //! values come between them during a call.
 
 use strowger_api::SITE_SPOKEN;
-use strowger_core::ids::BlobId;
-use strowger_core::ivr::text::{TextPart, TextSpec};
-use strowger_core::ivr::value::ValueKind;
-use strowger_core::site::{Prompt, Script, Site};
 use strowger_media::Clip;
+use strowger_model::ids::BlobId;
+use strowger_model::ivr::text::{TextPart, TextSpec};
+use strowger_model::ivr::value::ValueKind;
+use strowger_model::site::{Prompt, Script, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 use strowger_speech::tts::{Utterance, is_valid_voice_name};

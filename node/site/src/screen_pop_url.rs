@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::call::data::is_private;
-use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
+use strowger_model::call::data::is_private;
+use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -12,12 +12,12 @@ pub(super) mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use smart_default::SmartDefault;
-use strowger_core::call::data::FROM_CARRIER;
-use strowger_core::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
-use strowger_core::ivr::flow::lookup::{CALLER, placeholders};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
-use strowger_core::site::{
+use strowger_model::call::data::FROM_CARRIER;
+use strowger_model::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
+use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::limits::{ANSWER_DIGITS, ANSWER_TRIES, ANSWER_WAIT_MS, LOOK_UP_MS};
+use strowger_model::site::{
     Attribute, BotStep, CollectSpec, DigitRule, DirectoryStep, FlowSpec, FlowStep, IvrTarget,
     LookupStep, MenuSpec, NamePart, Prompt, RecordingOwner, Script, Target, find_routing_loop,
 };

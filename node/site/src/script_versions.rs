@@ -1,6 +1,6 @@
 //! Versions of agent scripts. Each is stored as a script named `NAME@VERSION`, so that answers record it too.
 
-use strowger_core::site::{AgentScriptSpec, CampaignSpec, Site};
+use strowger_model::site::{AgentScriptSpec, CampaignSpec, Site};
 use strowger_platform::fault::{OperatorError, code};
 
 use super::keys::{NameKey, check};

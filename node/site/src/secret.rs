@@ -1,10 +1,10 @@
 //! Secret digits in a site file: what callers type in a flow or a talk so that nobody hears, records or stores it.
 
-use strowger_core::ids::LookUpName;
-use strowger_core::ivr::flow::lookup::{CALLER, CUSTOMER, placeholders};
-use strowger_core::ivr::flow::secure_dtmf::DIGITS;
-use strowger_core::limits::SECRET_CHECK_MS;
-use strowger_core::site::{
+use strowger_model::ids::LookUpName;
+use strowger_model::ivr::flow::lookup::{CALLER, CUSTOMER, placeholders};
+use strowger_model::ivr::flow::secure_dtmf::DIGITS;
+use strowger_model::limits::SECRET_CHECK_MS;
+use strowger_model::site::{
     DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site,
 };
 use strowger_platform::fault::{OperatorError, code};
@@ -348,7 +348,7 @@ impl SiteReader<'_> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::FlowStep;
+    use strowger_model::site::FlowStep;
 
     use super::super::{ParsedSite, read};
     use super::*;

@@ -3,7 +3,7 @@
 
 use std::net::Ipv6Addr;
 
-use strowger_core::site::{EncryptionPolicy, TrunkSpec};
+use strowger_model::site::{EncryptionPolicy, TrunkSpec};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_sip::message::Uri;

@@ -1,7 +1,7 @@
 //! Opens site tables and uploaded imports with the shared table reader.
 
 use strowger_api::CustomerReject;
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table, pbx};
 

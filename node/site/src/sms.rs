@@ -1,11 +1,11 @@
 //! `[[sms]]`: an SMS account, over SMPP or an HTTP gateway.
 
 use axum::http::Uri;
-use strowger_core::conversation::Medium;
-use strowger_core::ids::AccountId;
-use strowger_core::ivr::flow::lookup::placeholders;
-use strowger_core::limits::SMS_CHARACTERS;
-use strowger_core::site::{AccountSpec, SmsProtocol, SmsSpec};
+use strowger_model::conversation::Medium;
+use strowger_model::ids::AccountId;
+use strowger_model::ivr::flow::lookup::placeholders;
+use strowger_model::limits::SMS_CHARACTERS;
+use strowger_model::site::{AccountSpec, SmsProtocol, SmsSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

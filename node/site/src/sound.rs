@@ -4,8 +4,8 @@
 //! node that reads a site transcodes everything except baseline WAV of moderate size.
 
 use strowger_api::SITE_SPOKEN;
-use strowger_core::ids::BlobId;
 use strowger_media::{Clip, ClipError, wav};
+use strowger_model::ids::BlobId;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use strowger_core::ids::Extension;
-use strowger_core::site::{NatSpec, Site, TrunkSpec};
-use strowger_core::state::State;
+use strowger_model::ids::Extension;
+use strowger_model::site::{NatSpec, Site, TrunkSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
+use strowger_state::State;
 
 use super::keys::TrunkKey;
 use super::read::{Part, invalid_value, value_error};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::crm::formula::{self, Formula, FormulaSchema, Type};
-use strowger_core::crm::segmentation::{BaseSchema, SEGMENTS};
-use strowger_core::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
+use strowger_model::crm::formula::{self, Formula, FormulaSchema, Type};
+use strowger_model::crm::segmentation::{BaseSchema, SEGMENTS};
+use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -1,7 +1,7 @@
 //! `[[station]]`: the places that take appointments.
 
-use strowger_core::crm::case::appointment::StationSpec;
-use strowger_core::limits::DAY_MS;
+use strowger_model::crm::case::appointment::StationSpec;
+use strowger_model::limits::DAY_MS;
 use strowger_platform::fault::OperatorError;
 
 use super::cases::term;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::Uri;
-use strowger_core::call::data::FROM_CARRIER;
-use strowger_core::ivr::flow::lookup::CALLER;
-use strowger_core::site::{FlowStep, RecordRule, Site, StreamSpec};
+use strowger_model::call::data::FROM_CARRIER;
+use strowger_model::ivr::flow::lookup::CALLER;
+use strowger_model::site::{FlowStep, RecordRule, Site, StreamSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

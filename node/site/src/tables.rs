@@ -1,7 +1,7 @@
 //! Sections whose keys stand in several tables, because these are about different things. The reader, the list
 //! of changes and the reference take them from here.
 
-use strowger_core::site::ClientSpec;
+use strowger_model::site::ClientSpec;
 
 use super::keys::{ExtensionKey, GlobalKey, QueueKey, SiteKey, TrunkKey};
 use super::{carrier, carrier_cost, centre, client, limit, price, read, secure, treatment, trunk};

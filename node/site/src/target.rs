@@ -1,7 +1,7 @@
 //! Destinations as a site file names them, such as `queue:main`.
 
-use strowger_core::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
-use strowger_core::site::{Script, Target};
+use strowger_model::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
+use strowger_model::site::{Script, Target};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

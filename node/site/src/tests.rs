@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use strowger_core::ids::{AgentId, Extension, QueueName};
+use strowger_model::ids::{AgentId, Extension, QueueName};
 
 use super::*;
 
@@ -558,14 +558,14 @@ fn trunk_shows_a_number_however_it_is_written() {
         let text = GOOD.replace("channels = 60", &caller_id);
         let site = read("s", &text, &attachments()).expect("valid").site;
         let shown = &site.trunks[&"peer".into()].caller_id;
-        let number = strowger_core::site::CallerId::Fixed("+4930123450".to_owned());
+        let number = strowger_model::site::CallerId::Fixed("+4930123450".to_owned());
         assert_eq!(*shown, number, "{written}");
     }
 }
 
 #[test]
 fn trunks_are_listed_in_order_with_weights() {
-    use strowger_core::site::CallerId;
+    use strowger_model::site::CallerId;
     let text = GOOD
         .replace(
             "destinations = [\"sip:127.0.0.50:5070\"]",

@@ -1,6 +1,6 @@
 //! `[[training]]`: the scripts of training calls.
 
-use strowger_core::site::ScenarioSpec;
+use strowger_model::site::ScenarioSpec;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{SiteKey, fill};

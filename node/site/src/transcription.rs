@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::ids::QueueName;
-use strowger_core::site::{KeywordSpec, TranscriptionSpec};
-use strowger_core::transcript::Speaker;
-use strowger_core::transcript::text::Phrase;
+use strowger_model::ids::QueueName;
+use strowger_model::site::{KeywordSpec, TranscriptionSpec};
+use strowger_model::transcript::Speaker;
+use strowger_model::transcript::text::Phrase;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

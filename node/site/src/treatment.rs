@@ -1,12 +1,12 @@
 //! Queue treatment in a site file: announcements, marketing messages, keys
 //! and callbacks.
 
-use strowger_core::acd::rules::treatment::find_overflow_loop;
-use strowger_core::ids::QueueName;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{Callback, QueueSpec};
+use strowger_model::ids::QueueName;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{Callback, QueueSpec};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
+use strowger_state::acd::treatment::find_overflow_loop;
 
 use super::keys::QueueKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};

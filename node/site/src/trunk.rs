@@ -1,11 +1,11 @@
 //! Trunks of a site file.
 
-use strowger_core::codec::Codec;
-use strowger_core::ids::TrunkName;
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{CallerId, RouteSpec, Target, TrunkSpec, WeightedEntry};
 use strowger_dialplan::directory::routable_number;
 use strowger_dialplan::numbering;
+use strowger_model::codec::Codec;
+use strowger_model::ids::TrunkName;
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::{CallerId, RouteSpec, Target, TrunkSpec, WeightedEntry};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RecordRule, Site};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::ids::Extension;
+use strowger_model::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RecordRule, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 use strowger_table::pbx::{self, User};

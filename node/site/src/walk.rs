@@ -1,16 +1,16 @@
 //! The way of an imagined caller through a menu or flow, by the code that leads real callers.
 
 use strowger_api as api;
-use strowger_core::call::data::Variables;
-use strowger_core::ids::{ClientName, RecordingId};
-use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_core::ivr::flow::dtmf::{CollectedInput, DigitCollector};
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::ivr::flow::record::{RecordPhase, RecordResult};
-use strowger_core::ivr::flow::secure_dtmf::{SecretCheckRequest, SecretDigits, SecretVerdict};
-use strowger_core::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{Script, Site, Target};
+use strowger_model::call::data::Variables;
+use strowger_model::ids::{ClientName, RecordingId};
+use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
+use strowger_model::ivr::flow::dtmf::{CollectedInput, DigitCollector};
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
+use strowger_model::ivr::flow::secure_dtmf::{SecretCheckRequest, SecretDigits, SecretVerdict};
+use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, ScriptRun};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{Script, Site, Target};
 use strowger_speech::system_prompts::render_site_text;
 
 /// The menu or flow with this name. `menu:` or `flow:` may stand before it; a menu is found first.

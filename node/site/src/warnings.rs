@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use strowger_core::cluster::address::dual_stack_pairs;
-use strowger_core::ids::Extension;
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 use strowger_dialplan::numbering;
+use strowger_model::cluster::address::dual_stack_pairs;
+use strowger_model::ids::Extension;
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 
 use super::{describe, limit, range, slips};
 
@@ -215,7 +215,7 @@ fn unreachable(site: &Site) -> Option<String> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::ReportSpec;
+    use strowger_model::site::ReportSpec;
 
     use super::super::read;
     use super::*;

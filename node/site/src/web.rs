@@ -1,7 +1,7 @@
 //! `[web]` and `[[turn]]`: the public DNS name, and TURN servers for the softphone.
 
 use rustls::pki_types::DnsName;
-use strowger_core::site::{TurnSpec, Web};
+use strowger_model::site::{TurnSpec, Web};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

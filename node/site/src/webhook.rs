@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use axum::http::Uri;
-use strowger_core::ids::WebhookName;
-use strowger_core::site::WebhookSpec;
+use strowger_model::ids::WebhookName;
+use strowger_model::site::WebhookSpec;
 use strowger_platform::egress::{is_internal, signing_key};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;

@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use strowger_core::site::{DigestAlgorithm, FailoverMode, Site};
+use strowger_model::site::{DigestAlgorithm, FailoverMode, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
-use strowger_core::codec::Codec;
-use strowger_core::ids::BlobId;
-use strowger_core::site::WeightedEntry;
+use strowger_model::codec::Codec;
+use strowger_model::ids::BlobId;
+use strowger_model::site::WeightedEntry;
 
 pub(super) fn optional<T: Display>(value: Option<T>) -> String {
     value.map_or_else(|| "none".to_owned(), |value| value.to_string())

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::desktop::notes::NONE_GIVEN;
-use strowger_core::ids::{BlobId, KindName};
-use strowger_core::site::{
+use strowger_dialplan::numbering;
+use strowger_model::desktop::notes::NONE_GIVEN;
+use strowger_model::ids::{BlobId, KindName};
+use strowger_model::site::{
     AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule,
 };
-use strowger_dialplan::numbering;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 use strowger_table::{Error, Field, Row, Schema, Table};
@@ -424,8 +424,8 @@ impl SiteReader<'_> {
         let city = read_label(&mut part, "name")?;
         let digits = numbering::strip_separators(&prefix.value);
         let digits = digits.and_then(|digits| Some(digits.strip_prefix('+')?.to_owned()));
-        let digits =
-            digits.filter(|digits| (2..=strowger_core::number::DIGITS_MAX).contains(&digits.len()));
+        let digits = digits
+            .filter(|digits| (2..=strowger_model::number::DIGITS_MAX).contains(&digits.len()));
         let digits = digits.ok_or_else(|| {
             let next = "use a value such as \"+493361\"";
             invalid_value(&prefix, "a number prefix with a country code", next)
@@ -490,7 +490,7 @@ fn faq_entry(table: &Table, row: &Row) -> Result<FaqEntry, Error> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::site::FaqEntry;
+    use strowger_model::site::FaqEntry;
 
     use super::super::{ParsedSite, read};
 

@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use strowger_core::cluster::zone;
-use strowger_core::site::{FailoverMode, Site};
-use strowger_core::state::State;
+use strowger_model::cluster::zone;
+use strowger_model::site::{FailoverMode, Site};
 use strowger_platform::fault::OperatorError;
+use strowger_state::State;
 
 use super::read::{Part, invalid_value, value_error};
 use super::words;

@@ -7,10 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ivr::number_rules::{JOINT, NUMBER, NumberRules};
-use strowger_core::ivr::numerals::{COUNT, quantity_rules};
-use strowger_core::ivr::prompt_set::join_words;
-use strowger_core::ivr::value::{ValueKind, spell_out};
+use strowger_model::ivr::number_rules::{JOINT, NUMBER, NumberRules};
+use strowger_model::ivr::numerals::{COUNT, quantity_rules};
+use strowger_model::ivr::prompt_set::join_words;
+use strowger_model::ivr::value::{ValueKind, spell_out};
 
 use crate::{limits, system_prompts};
 
@@ -268,9 +268,9 @@ impl<'t> PromptSet<'t> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ivr::feature_code_result::ReportPhrase;
-    use strowger_core::ivr::value::Currency;
-    use strowger_core::voicemail::prompts::VoicemailPrompt;
+    use strowger_model::ivr::feature_code_result::ReportPhrase;
+    use strowger_model::ivr::value::Currency;
+    use strowger_model::voicemail::prompts::VoicemailPrompt;
 
     use super::*;
     use crate::prompt_pack::Phrase;

@@ -1,11 +1,11 @@
 //! System prompts from a site's prompt pack: the built-in sentences, with the pack's recordings and number rules.
 
-use strowger_core::ivr::feature_code_result::{ReportPhrase, report_prompts};
-use strowger_core::ivr::number_rules::NumberRules;
-use strowger_core::ivr::numerals::Numerals;
-use strowger_core::ivr::prompt_set::CustomPromptSet;
-use strowger_core::ivr::speech::{self, Announcement, Language, PromptToken};
-use strowger_core::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
+use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
+use strowger_model::ivr::number_rules::NumberRules;
+use strowger_model::ivr::numerals::Numerals;
+use strowger_model::ivr::prompt_set::CustomPromptSet;
+use strowger_model::ivr::speech::{self, Announcement, Language, PromptToken};
+use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
 use crate::limits;
 use crate::sounds::AudioCache;

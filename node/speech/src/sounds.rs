@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
-use strowger_core::ids::BlobId;
 use strowger_media::Clip;
+use strowger_model::ids::BlobId;
 use strowger_platform::blobs::BlobSource;
 use tokio::sync::Notify;
 use tracing::warn;

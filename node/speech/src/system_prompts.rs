@@ -9,13 +9,13 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_core::ids::BlobId;
-use strowger_core::ivr::prompt_set::{CustomPromptSet, join_words};
-use strowger_core::ivr::speech::{Language, PromptToken};
-use strowger_core::ivr::text::{TextPart, TextSpec};
-use strowger_core::ivr::value::{self, ValueKind};
-use strowger_core::site::Site;
 use strowger_media::Clip;
+use strowger_model::ids::BlobId;
+use strowger_model::ivr::prompt_set::{CustomPromptSet, join_words};
+use strowger_model::ivr::speech::{Language, PromptToken};
+use strowger_model::ivr::text::{TextPart, TextSpec};
+use strowger_model::ivr::value::{self, ValueKind};
+use strowger_model::site::Site;
 use tracing::warn;
 
 use crate::lexicon;
@@ -231,12 +231,12 @@ impl SystemPrompts {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ivr::feature_code_result::{ReportPhrase, report_prompts};
-    use strowger_core::ivr::numerals::number;
-    use strowger_core::ivr::speech::{
+    use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
+    use strowger_model::ivr::numerals::number;
+    use strowger_model::ivr::speech::{
         Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts,
     };
-    use strowger_core::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
+    use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
 
     use super::*;
 
@@ -407,7 +407,7 @@ mod tests {
                 SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
             let ms = Clip::from_pcm(offer).duration_ms();
             assert!(
-                ms + 2_000 < strowger_core::limits::OUTAGE_OFFER_MS,
+                ms + 2_000 < strowger_model::limits::OUTAGE_OFFER_MS,
                 "{language:?}: {ms}"
             );
         }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::conversation::Medium;
-use strowger_core::ids::{ClientName, QueueName, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::security::tenure::Tenures;
-use strowger_core::statistics::counted::OutcomeCounters;
-use strowger_core::statistics::statement::{BillingTerms, StatementBuilder};
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::Medium;
+use strowger_model::ids::{ClientName, QueueName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::security::tenure::Tenures;
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::statement::{BillingTerms, StatementBuilder};
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::time::TimeMs;
 
 use crate::channels::for_each_row;
 use crate::shares::{ClientShare, Counters};

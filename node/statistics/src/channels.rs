@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use strowger_api::{BoardChannel, BoardService, CallStats};
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::conversation::{ConversationRow, Medium};
-use strowger_core::ids::{QueueName, TenantId};
-use strowger_core::limits::SL_PERCENT;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{AccountSpec, Site};
-use strowger_core::state::State;
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille, quarter_of};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::conversation::{ConversationRow, Medium};
+use strowger_model::ids::{QueueName, TenantId};
+use strowger_model::limits::SL_PERCENT;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{AccountSpec, Site};
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille, quarter_of};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::{
     Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, bounds, scan, source,

@@ -1,7 +1,7 @@
 //! The formula of a service level in words, as reports print it beside the number: companies divide by
 //! different callers, and a manager believes the figure that is known in the house.
 
-use strowger_core::statistics::tally::Formula;
+use strowger_model::statistics::tally::Formula;
 
 use super::Rule;
 

@@ -25,17 +25,18 @@ use jiff::{SignedDuration, Timestamp, Zoned};
 use serde::de::DeserializeOwned;
 pub use strowger_api::ops::{StatsGrouping, StatsInterval};
 use strowger_api::{CallStats, PauseTime, WaitBucket};
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{ClientSpec, Site};
-use strowger_core::state::{State, decode_row};
-use strowger_core::statistics::rules::count;
-use strowger_core::statistics::tally::{
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, ClientName, QueueName, TenantId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{ClientSpec, Site};
+use strowger_model::statistics::tally::{
     Formula, QUARTER_MS, StatsCounters, Subject, interval_key, interval_quarter, permille,
     quarter_of, stats_key, wait_bucket_bound_ms,
 };
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+use strowger_state::statistics::count;
 
 use self::shares::{ClientShare, Counters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
@@ -533,7 +534,7 @@ pub struct StatsSource {
     /// The subjects that have the outcomes of the calls.
     outcomes_of: Vec<Subject>,
     /// Quality scores; see [`quality::with_scores`].
-    grades: Vec<(TimeMs, strowger_core::quality::scorecard::Grade)>,
+    grades: Vec<(TimeMs, strowger_model::quality::scorecard::Grade)>,
     zone: TimeZone,
     running: Vec<(TimeMs, StatsCounters)>,
     /// When those callers arrived who wait and can still be answered within the target.

@@ -1,6 +1,6 @@
 //! How many stretches of sound had which score.
 
-use strowger_core::call::quality::QualityInterval;
+use strowger_model::call::quality::QualityInterval;
 
 /// The upper bounds of the classes in which scores are counted, in hundredths; the last class has none.
 pub const SCORE_BOUNDS: [u16; 5] = [260, 310, 360, 400, 430];

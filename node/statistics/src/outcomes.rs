@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use strowger_api::OutcomeCount;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::statistics::counted::OutcomeCounters;
-use strowger_core::statistics::tally::Subject;
-use strowger_core::time::TimeMs;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::time::TimeMs;
 
 use super::{Group, StatsGrouping, StatsSource, TooManyIntervals, scan};
 
@@ -83,10 +83,10 @@ fn sort(outcomes: &mut [OutcomeCount]) {
 #[cfg(test)]
 mod tests {
     use jiff::tz::TimeZone;
-    use strowger_core::ids::TenantId;
-    use strowger_core::ports::Row;
-    use strowger_core::state::encode_row;
-    use strowger_core::statistics::tally::{QUARTER_MS, interval_key};
+    use strowger_model::encoding::encode_row;
+    use strowger_model::ids::TenantId;
+    use strowger_model::ports::Row;
+    use strowger_model::statistics::tally::{QUARTER_MS, interval_key};
 
     use super::super::{IntervalSelection, Rule, StatsInterval, intervals};
     use super::*;

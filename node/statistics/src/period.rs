@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 pub use strowger_planning::period::FORMS;
 
 /// The start and the exclusive end of a period in one of the [`FORMS`].

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use strowger_api::QualityScores;
 use strowger_api::ops::ScoresBy;
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::score::{ScoreRow, ScoreSum, scores};
-use strowger_core::site::Site;
-use strowger_core::statistics::tally::Subject;
-use strowger_core::time::TimeMs;
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::score::{ScoreRow, ScoreSum, scores};
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::time::TimeMs;
 
 use crate::visibility::scored_contact;
 use crate::{IntervalSelection, StatsGrouping, StatsSource, bounds, format_time};

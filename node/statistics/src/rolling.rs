@@ -8,11 +8,11 @@ pub use strowger_actors::queue::window::Span;
 use strowger_actors::queue::window::{Counters, Gauges, Sample, Windows};
 use strowger_api::{BoardService, BoardTrend};
 use strowger_cluster::Cluster;
-use strowger_core::ids::{QueueName, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::{SharedState, State};
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, quarter_of};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{QueueName, TenantId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, quarter_of};
+use strowger_model::time::TimeMs;
+use strowger_state::{SharedState, State};
 
 use super::{Rule, StatsInterval, bounds, in_time, scan, tenant_zone};
 use crate::limits;
@@ -231,7 +231,7 @@ fn quarters_of(rows: &dyn RowsRead, queue: &TenantQueue, from: TimeMs) -> Vec<(T
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::statistics::tally::StatsRow;
+    use strowger_model::statistics::tally::StatsRow;
 
     use super::*;
 

@@ -1,14 +1,14 @@
-//! Reads one client's [share](strowger_core::statistics::shares) of a queue's statistics.
+//! Reads one client's [share](strowger_model::statistics::shares) of a queue's statistics.
 
 use serde::de::DeserializeOwned;
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::tenure::Tenures;
-use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::OutcomeCounters;
-use strowger_core::statistics::shares::QueueOwners;
-use strowger_core::statistics::tally::{StatsCounters, Subject, interval_key};
-use strowger_core::time::TimeMs;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::tenure::Tenures;
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::shares::QueueOwners;
+use strowger_model::statistics::tally::{StatsCounters, Subject, interval_key};
+use strowger_model::time::TimeMs;
 
 use crate::visibility::{HiddenStatistics, Visibility};
 

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_core::ids::QueueName;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::quality::score::{ScoreSum, scores};
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::statistics::tally::{StatsCounters, Subject};
-use strowger_core::targets::metric::{Measurement, Metric, Sample};
-use strowger_core::targets::{Goal, TargetCheck};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::QueueName;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::quality::score::{ScoreSum, scores};
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::targets::metric::{Measurement, Metric, Sample};
+use strowger_model::targets::{Goal, TargetCheck};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use crate::visibility::{HiddenStatistics, Visibility};
 use crate::{

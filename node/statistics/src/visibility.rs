@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::Contact;
-use strowger_core::quality::score::ScoreRow;
-use strowger_core::quality::store::read_review;
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::Contact;
+use strowger_model::quality::score::ScoreRow;
+use strowger_model::quality::store::read_review;
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::time::TimeMs;
 
 use crate::shares::ClientShare;
 

@@ -48,22 +48,22 @@ use parking_lot::Mutex;
 use strowger_actors::ports::{
     DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFuture, ReconnectFuture,
 };
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::rules::connected_party::PresentedParty;
-use strowger_core::call::{CallRow, Cause};
-use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::recording::RecordedLegs;
-use strowger_core::voicemail::mailbox::CallerRecording;
 use strowger_media::{Engine, PlayToken, Ringback};
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause};
+use strowger_model::ids::{BlobId, CallId, LegId, TenantId};
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::pbx::transfer::TransferReport;
+use strowger_model::recording::RecordedLegs;
+use strowger_model::voicemail::mailbox::CallerRecording;
 use strowger_platform::rate_limit::Bucket;
 use strowger_platform::secrets::Vault;
 use strowger_sip::endpoint::retry_after;
 use strowger_sip::leg::Leg;
 use strowger_sip::message::{HeaderName, ReasonValue};
+use strowger_state::call::connected_party::PresentedParty;
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
@@ -416,7 +416,7 @@ impl LegEntry {
             codec: self
                 .session
                 .as_ref()
-                .map_or(strowger_core::call::Codec::Pcmu, MediaSession::codec),
+                .map_or(strowger_model::call::Codec::Pcmu, MediaSession::codec),
             checkpoint: self.checkpoint(vault),
             is_secure: dialog.is_some_and(|dialog| dialog.flow.protocol.is_secure()),
         }
@@ -831,7 +831,7 @@ impl Legs for NodeLegs {
         Duration::from_millis(clip.map_or(0, |clip| clip.duration_ms()))
     }
 
-    fn wall_clock(&self) -> strowger_core::time::TimeMs {
+    fn wall_clock(&self) -> strowger_model::time::TimeMs {
         strowger_platform::alarms::wall()
     }
 

@@ -30,12 +30,12 @@ use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_actors::wake_dispatcher::WakeDispatcher;
 use strowger_cluster::Cluster;
-use strowger_core::ids::{LegId, NodeId};
-use strowger_core::ports::SharedProposer;
-use strowger_core::state::SharedState;
 use strowger_dialplan::directory::DirectoryCache;
 use strowger_lookup::Lookups;
 use strowger_media::{Engine, EngineConfig, Recorder};
+use strowger_model::ids::{LegId, NodeId};
+use strowger_model::ports::Machine;
+use strowger_model::ports::SharedProposer;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::config::routing::RoutingConfig;
 use strowger_platform::disk::DiskWatch;
@@ -49,6 +49,7 @@ use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_speech::sounds::AudioCache;
 use strowger_speech::system_prompts::SystemPrompts;
 use strowger_speech::tts::TtsEngine;
+use strowger_state::{SharedState, WakeSink};
 use tokio::sync::mpsc;
 use tracing::info;
 
@@ -68,6 +69,9 @@ use crate::trunk::{
     dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source,
 };
 
+/// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
+pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
+
 /// Everything that telephony needs at its start.
 pub struct TelephonyDeps {
     /// This node.
@@ -78,6 +82,8 @@ pub struct TelephonyDeps {
     pub cluster: Cluster,
     /// The replicated state.
     pub state: SharedState,
+    /// For the private state machine that places emergency calls without quorum.
+    pub new_machine: NewMachine,
     /// Wake-ups of the state.
     pub wakes: WakeHub,
     /// The alarms of this node.
@@ -412,7 +418,7 @@ impl Telephony {
             shared
         };
         let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
-        let log = LocalLog::new(parts.node);
+        let log = LocalLog::new(parts.node, parts.new_machine);
         let local = build(log.state.clone(), log.clone(), true);
         let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
         start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
@@ -511,9 +517,7 @@ async fn start_calls(
         &dispatcher,
         move |dispatcher| {
             // A crash may have dropped a batch of wake-ups.
-            dispatcher
-                .call_registry
-                .wake(&strowger_core::state::Wake::All);
+            dispatcher.call_registry.wake(&strowger_state::Wake::All);
             dispatcher.dispatch(wakes.clone())
         },
     );

@@ -11,13 +11,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::call::FlowRef;
-use strowger_core::ids::{Extension, TenantId};
-use strowger_core::limits;
-use strowger_core::pbx::registration::{Binding, ContactRequest, Register};
-use strowger_core::state::command::{Command, Rejection, Reply};
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::call::FlowRef;
+use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::ids::{Extension, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::pbx::registration::{Binding, ContactRequest, Register};
+use strowger_model::time::TimeMs;
 use strowger_sip::endpoint::{IncomingRequest, retry_after};
 use strowger_sip::message::{HeaderName, Request, Response, Uri};
 use strowger_sip::registrar::{
@@ -25,6 +24,7 @@ use strowger_sip::registrar::{
     supports_keepalive, with_bindings, with_flow_timer,
 };
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_state::State;
 use strowger_supervisor::task;
 
 use super::{Shared, legs};

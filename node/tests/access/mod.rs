@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use strowger_api::ops::{Grant, Operation};
-use strowger_core::call::{Caller, Cause, Codec, LegRole};
-use strowger_core::ids::{CallId, LegId, NodeId, QueueName};
-use strowger_core::security::access::{Author, Role};
-use strowger_core::state::command::{AuthoredCommand, CallArrived, Command, Observation, Reply};
+use strowger_model::call::{Caller, Cause, Codec, LegRole};
+use strowger_model::command::{AuthoredCommand, CallArrived, Command, Observation, Reply};
+use strowger_model::ids::{CallId, LegId, NodeId, QueueName};
+use strowger_model::security::access::{Author, Role};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::permissions::{self, Permissions};
 use strowger_telephony::signalling::auto_answer;

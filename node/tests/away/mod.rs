@@ -1,9 +1,9 @@
 //! Calls to phones that have lost their connection.
 
-use strowger_core::call::{FlowRef, LegRole, Transport};
-use strowger_core::ids::NodeId;
-use strowger_core::pbx::registration::{ContactRequest, Register};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::call::{FlowRef, LegRole, Transport};
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::NodeId;
+use strowger_model::pbx::registration::{ContactRequest, Register};
 use strowger_telephony::registrar::bindings;
 use strowger_tests::poll::DEADLINE;
 

@@ -1,9 +1,9 @@
 //! Who sees a campaign call, and where its outcome counts.
 
 use serde_json::{Value, json};
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::state::command::Observation;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::command::Observation;
+use strowger_model::ids::{CallId, LegId};
 
 use super::exchange_with;
 use crate::access::answered;

@@ -1,7 +1,7 @@
 //! A lead's columns on the desktop, in the agent script and in the screen pop URL.
 
 use serde_json::{Value, json};
-use strowger_core::call::LegRole;
+use strowger_model::call::LegRole;
 
 use super::attribution::{connect_to, hang_up};
 use super::exchange_with;

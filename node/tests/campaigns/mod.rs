@@ -225,7 +225,7 @@ hours = "calls"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn impossible_dnc_entry_blocks_the_real_number_and_raises_an_alarm() {
-    use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
+    use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
 
     let bench = exchange().await;
     let stored = NewOptOut {

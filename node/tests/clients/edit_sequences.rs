@@ -3,15 +3,13 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use strowger_core::call::LegRole;
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
-use strowger_core::security::access::{Author, Role, TokenSpec};
-use strowger_core::site::{MailboxOwner, Site};
-use strowger_core::state::command::{
-    Action, AuthoredCommand, Command, Observation, Reply, SiteApply,
-};
 use strowger_kit::world::{World, tenant};
+use strowger_model::call::LegRole;
+use strowger_model::command::{Action, AuthoredCommand, Command, Observation, Reply, SiteApply};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
+use strowger_model::security::access::{Author, Role, TokenSpec};
+use strowger_model::site::{MailboxOwner, Site};
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Files, Values};
 use strowger_site::import::ImportedExtensions;
@@ -128,7 +126,7 @@ impl Run {
         world.run();
         world.advance(5_000);
         world.leaves(call);
-        world.advance(strowger_core::limits::MESSAGE_SAVED_MS);
+        world.advance(strowger_model::limits::MESSAGE_SAVED_MS);
         assert_eq!(world.state(|state| state.messages.len()), 1);
         let scope = TokenSpec {
             tenant: tenant(),

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use strowger_api::ops;
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::CallId;
-use strowger_core::state::command::Observation;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::command::Observation;
+use strowger_model::ids::CallId;
 use strowger_platform::secrets::Credentials;
 
 use super::site;

@@ -7,8 +7,8 @@ mod handovers;
 mod users;
 
 use serde_json::{Value, json};
-use strowger_core::ids::{CallId, ClientName};
-use strowger_core::ivr::speech::Language;
+use strowger_model::ids::{CallId, ClientName};
+use strowger_model::ivr::speech::Language;
 use strowger_reporting::statements::{self, StatementAudience};
 use strowger_service::clients::billing::BillingMonth;
 

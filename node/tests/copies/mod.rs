@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::ids::CopyName;
 use strowger_crm::sync;
+use strowger_model::ids::CopyName;
 
 use super::{Bench, SITE, bench, free_port, text_at, upload};
 

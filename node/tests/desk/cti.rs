@@ -1,8 +1,8 @@
 //! What CRM connectors and the embedded desktop rely on.
 
 use serde_json::json;
-use strowger_core::call::LegRole;
-use strowger_core::ids::CallId;
+use strowger_model::call::LegRole;
+use strowger_model::ids::CallId;
 
 use super::{give, read};
 use crate::access::answered;

@@ -1,8 +1,8 @@
 //! The desktop's directory, customer search, consult and call history over the REST API.
 
 use serde_json::{Value, json};
-use strowger_core::call::LegRole;
-use strowger_core::ids::CallId;
+use strowger_model::call::LegRole;
+use strowger_model::ids::CallId;
 
 use super::super::access::{AT_WORK, answered};
 use super::super::{Bench, SITE, bench, text_at, upload};

@@ -4,9 +4,9 @@ mod cti;
 mod lists;
 
 use serde_json::{Value, json};
-use strowger_core::call::{Cause, LegRole, LegRow};
-use strowger_core::ids::LegId;
-use strowger_core::state::command::Observation;
+use strowger_model::call::{Cause, LegRole, LegRow};
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
 
 use super::access::{AT_WORK, answered};
 use super::{Bench, SITE, bench, text_at, upload};

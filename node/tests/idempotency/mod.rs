@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
-use strowger_core::ports::Table;
-use strowger_core::state::engine::step::Step;
+use strowger_model::ports::Table;
+use strowger_state::step::Step;
 
 use super::{Bench, SITE, bench_with, text_at, upload};
 

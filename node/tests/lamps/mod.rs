@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_core::ids::NodeId;
-use strowger_core::state::command::Command;
 use strowger_media::EngineConfig;
+use strowger_model::command::Command;
+use strowger_model::ids::NodeId;
 use strowger_platform::disk::DiskWatch;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::EndpointConfig;
@@ -56,6 +56,7 @@ async fn exchange() -> Exchange {
 async fn telephony(bench: &Bench, port: u16) -> Telephony {
     let context = &bench.context;
     let telephony = Telephony::start(TelephonyDeps {
+        new_machine: |state, wakes| Box::new(strowger_engine::ExchangeMachine::new(state, wakes)),
         node: NodeId(1),
         address: Ipv4Addr::LOCALHOST.into(),
         cluster: context.cluster.clone(),

@@ -1,9 +1,9 @@
 //! The event stream, and every event type in the catalogue.
 
 use serde_json::{Value, json};
-use strowger_core::operations::event::EventRow;
-use strowger_core::operations::event_types::{EVENT_TYPES, fields};
-use strowger_core::time::TimeMs;
+use strowger_model::operations::event::EventRow;
+use strowger_model::operations::event_types::{EVENT_TYPES, fields};
+use strowger_model::time::TimeMs;
 use strowger_service::security::access_scope::EventScopeFilter;
 
 use super::fixture::Fixture;

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::crm::keys;
-use strowger_core::limits::{DAY_MS, EVENTS_PRUNE_EVERY_MS};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::table::RowKey;
-use strowger_core::tables::calls::RECORDING;
-use strowger_core::tables::{self, Declaration, Retention, Visitor};
+use strowger_model::command::Command;
+use strowger_model::crm::keys;
+use strowger_model::limits::{DAY_MS, EVENTS_PRUNE_EVERY_MS};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::table::RowKey;
+use strowger_state::tables::calls::RECORDING;
+use strowger_state::tables::{self, Declaration, Retention, Visitor};
 
 use super::fixture::Fixture;
 use super::snapshot::{RawRow, Snapshot};

@@ -5,13 +5,13 @@ use std::io::{Cursor, Read};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::call::{Caller, Cause, LegRole};
-use strowger_core::ids::CallId;
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::security::user::PinHash;
-use strowger_core::state::command::{Observation, Reply};
 use strowger_kit::world::{answered, ended};
+use strowger_model::call::{Caller, Cause, LegRole};
+use strowger_model::command::{Observation, Reply};
+use strowger_model::ids::CallId;
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::security::user::PinHash;
 use strowger_service::clients::billing::BillingMonth;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -200,7 +200,7 @@ impl Fixture {
                     .ok_or("no voicemail")?;
                 proposed(
                     bench,
-                    strowger_core::state::command::Command::VoicemailScreened {
+                    strowger_model::command::Command::VoicemailScreened {
                         message,
                         is_silent: false,
                     },

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::crm::{self, personal_data::SubjectScanner};
-use strowger_core::ids::NodeId;
-use strowger_core::limits::EVENTS_PRUNE_EVERY_MS;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::command::Command;
-use strowger_core::tables::{self, PersonalData};
+use strowger_model::command::Command;
+use strowger_model::crm;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::EVENTS_PRUNE_EVERY_MS;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::crm::personal_data::SubjectScanner;
+use strowger_state::tables::{self, PersonalData};
 
 use super::fixture::Fixture;
 use super::requests::Request;

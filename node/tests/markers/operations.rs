@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Access, Class};
-use strowger_core::ids::NodeId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::ban::{BanReason, Suspect};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::NodeId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::ban::{BanReason, Suspect};
 use strowger_service::security::permissions::{self, Permissions};
 
 use super::fixture::Fixture;

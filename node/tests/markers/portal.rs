@@ -1,10 +1,10 @@
 //! A portal user gets the extension's own calls and voicemail, and nothing of a predecessor.
 
 use serde_json::{Value, json};
-use strowger_core::call::Caller;
-use strowger_core::ids::CallId;
-use strowger_core::state::command::Reply;
 use strowger_kit::world::caller;
+use strowger_model::call::Caller;
+use strowger_model::command::Reply;
+use strowger_model::ids::CallId;
 
 use super::SUBJECT;
 use super::fixture::Fixture;

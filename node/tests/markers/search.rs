@@ -10,19 +10,18 @@ use serde_json::{Value, json};
 use strowger_analytics::search::{Query, SearchIndex, SubjectRows};
 use strowger_analytics::sqlite::backfill;
 use strowger_api::ops::percent_encode;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner};
-use strowger_core::crm::{Customer, DataSubject};
-use strowger_core::encoding::rewrite_strings;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::state::{decode_row, encode_row};
-use strowger_core::statistics::counted::DrillDownStat;
-use strowger_core::tables;
 use strowger_kit::rows::MemRows;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::{Customer, DataSubject};
+use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::statistics::counted::DrillDownStat;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::facets::{Facets, terms};
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
+use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner};
+use strowger_state::tables;
 
 use super::fixture::Fixture;
 use super::requests::Request;
@@ -182,7 +181,7 @@ fn assert_call_filters(fixture: &Fixture, stored: &Snapshot) {
     assert!(compare(
         &|filter, _| filter.outcome = Some("zeta1-outcome".into())
     ));
-    let answered = Some(strowger_core::call::Disposition::Answered);
+    let answered = Some(strowger_model::call::Disposition::Answered);
     assert!(compare(&|filter, _| filter.disposition = answered));
     assert!(compare(&|filter, _| filter.gave_up = true));
     assert!(compare(&|_, facets| facets.campaign = planted("campaign")));

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use strowger_core::number::E164;
-use strowger_core::ports::{EntryMeta, Proposal, RequestId, Row, RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::site::Site;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::tables::{self, Context};
-use strowger_core::time::TimeMs;
 use strowger_kit::rows::{Copy, MemRows};
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::number::E164;
+use strowger_model::ports::{EntryMeta, Proposal, RequestId, Row, RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_state::tables::{self, Context};
 
 use super::Person;
 use super::fixture::Fixture;

@@ -7,8 +7,8 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
-use strowger_core::ids::{CallId, CustomerId, NodeId};
 use strowger_crm::connector::{screen_pop, write_back};
+use strowger_model::ids::{CallId, CustomerId, NodeId};
 use strowger_tests::poll::DEADLINE;
 use tokio::time::timeout;
 

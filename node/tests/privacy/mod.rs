@@ -4,9 +4,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_core::call::{Caller, LegRole};
-use strowger_core::ids::{CallId, NodeId};
-use strowger_core::state::command::{CallArrived, Command, Reply};
+use strowger_model::call::{Caller, LegRole};
+use strowger_model::command::{CallArrived, Command, Reply};
+use strowger_model::ids::{CallId, NodeId};
 use strowger_platform::masking::Mask;
 use strowger_service::security::permissions;
 

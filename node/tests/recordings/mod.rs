@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::RecordingId;
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::command::Observation;
-use strowger_core::state::decode_row;
 use strowger_media::Clip;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::command::Observation;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::RecordingId;
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
 use strowger_node::peer_service::PeerService;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::disk::DiskWatch;

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_core::conversation::{
+use strowger_gdpr::search;
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{
     ConversationChange, ConversationParty, InboundMessage, MessageContent, read,
 };
-use strowger_core::state::command::{Command, Reply};
-use strowger_gdpr::search;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use zip::ZipArchive;

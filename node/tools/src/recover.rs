@@ -8,16 +8,17 @@
 use std::path::Path;
 
 use strowger_cluster::offline::{self, Recovery};
-use strowger_core::ids::NodeId;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::engine::store::is_readable;
-use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_engine::ExchangeMachine;
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::ids::NodeId;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::doctor::NoopWakeSink;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
+use strowger_state::NoopWakeSink;
+use strowger_state::SharedState;
+use strowger_state::store::is_readable;
 
 /// Prints the consequences of a recovery of the node of `file`; with `force`, carries it out.
 ///

@@ -6,16 +6,17 @@ use std::time::{Duration, Instant};
 
 use strowger_cluster::ClusterConfig;
 use strowger_cluster::repair::{Progress, Repair};
-use strowger_core::ids::NodeId;
-use strowger_core::ports::{Machine, RowsRead};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_engine::ExchangeMachine;
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::ids::NodeId;
+use strowger_model::ports::{Machine, RowsRead};
 use strowger_platform::config::NodeConfig;
-use strowger_platform::doctor::NoopWakeSink;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{bootstrap, runtime};
+use strowger_state::NoopWakeSink;
+use strowger_state::SharedState;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 

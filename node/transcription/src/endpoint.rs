@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use strowger_core::site::{Site, TranscriptionSpec};
 use strowger_jobs::{Failure, Scope};
+use strowger_model::site::{Site, TranscriptionSpec};
 use strowger_platform::http_client::{self, Client, Destinations};
 use strowger_service::NodeContext;
 

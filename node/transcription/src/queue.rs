@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::ids::RecordingId;
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::scan::scan_all;
-use strowger_core::site::{Site, TranscriptionSpec};
-use strowger_core::state::command::Command;
-use strowger_core::transcript::{TranscriptChange, TranscriptRow, Utterance, queue_prefix};
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::command::Command;
+use strowger_model::ids::RecordingId;
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_model::scan::scan_all;
+use strowger_model::site::{Site, TranscriptionSpec};
+use strowger_model::transcript::{TranscriptChange, TranscriptRow, Utterance, queue_prefix};
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 

@@ -1,7 +1,7 @@
 //! Extends the history into the past. Only its latest period is applied, which takes a millisecond per call; each earlier
 //! period is a copy of those rows with other ids, dates, numbers and customers.
 
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 use crate::traffic::span_ms;
 

@@ -9,10 +9,11 @@ use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::identity;
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{self, BootstrapSource, RawStore, Replay};
-use strowger_core::ports::{EntryMeta, Machine, Proposal, RequestId, Row, Rows, RowsRead, Table};
-use strowger_core::state::command::{Command, Reply, SiteApply};
-use strowger_core::state::engine::machine::{decode_command, decode_reply, encode_command};
-use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
+use strowger_engine::ExchangeMachine;
+use strowger_model::command::codec::{decode_command, decode_reply, encode_command};
+use strowger_model::command::{Command, Reply, SiteApply};
+use strowger_model::ports::{EntryMeta, Machine, Proposal, RequestId, Row, Rows, RowsRead, Table};
+use strowger_state::{SharedState, Wake, WakeSink};
 use strowger_tests::cluster::Cluster;
 
 use crate::{SITE, periods, traffic};

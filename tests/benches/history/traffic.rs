@@ -3,18 +3,18 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
 
-use strowger_core::call::{CallRow, Caller, Cause};
-use strowger_core::conversation::{
+use strowger_kit::world::{answered, ended};
+use strowger_model::call::{CallRow, Caller, Cause};
+use strowger_model::command::{
+    Action, CallArrived, Command, CrmChange, ImportBatch, Observation, SiteApply,
+};
+use strowger_model::conversation::{
     ConversationAction, ConversationChange, ConversationParty, ConversationRow, InboundMessage,
     MessageContent, MessageSender,
 };
-use strowger_core::crm::Profile;
-use strowger_core::ids::NodeId;
-use strowger_core::limits::IMPORT_ROWS;
-use strowger_core::state::command::{
-    Action, CallArrived, Command, CrmChange, ImportBatch, Observation, SiteApply,
-};
-use strowger_kit::world::{answered, ended};
+use strowger_model::crm::Profile;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::IMPORT_ROWS;
 
 use crate::people::{self, BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject, draw, sentence};
 use crate::periods::{self, LATEST};

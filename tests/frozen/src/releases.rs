@@ -51,7 +51,9 @@ pub fn is_recording() -> bool {
 /// The golden log of `level`, which is compressed from level 3 on.
 pub fn golden_log(level: u32) -> PathBuf {
     let suffix = if level < 3 { "log" } else { "log.gz" };
-    path(&format!("actors/core/tests/centre/golden-{level}.{suffix}"))
+    path(&format!(
+        "actors/engine/tests/centre/golden-{level}.{suffix}"
+    ))
 }
 
 fn path(relative: &str) -> PathBuf {
@@ -68,7 +70,7 @@ mod tests {
     use super::*;
 
     const LISTINGS: [&str; 4] = [
-        "actors/core/tests/centre/frozen",
+        "actors/engine/tests/centre/frozen",
         "cluster/tests/frozen/disk",
         "cluster/tests/frozen/wire",
         "node/tests/frozen",

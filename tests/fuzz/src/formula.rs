@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::hint::black_box;
 
-use strowger_core::crm::formula::{
+use strowger_model::crm::formula::{
     Date, Formula, FormulaSchema, FormulaSource, Number, Type, Value, ZonedClock,
 };
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 /// A customer, and also each of its two purchases.
 struct Sample;

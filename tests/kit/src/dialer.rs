@@ -5,21 +5,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
-use strowger_core::ids::{AgentId, CallId, CampaignName, LegId, NodeId};
-use strowger_core::limits::{DAY_MS, TASKS_PER_COMMAND};
-use strowger_core::number::E164;
-use strowger_core::outbound::compliance::read_compliance;
-use strowger_core::outbound::task::NewTask;
-use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
-use strowger_core::ports::Table;
-use strowger_core::site::{CampaignSpec, DiallingMode, ExtensionSpec};
-use strowger_core::state::command::{
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
+use strowger_model::command::{
     Action, Command, CrmChange, Reply, SiteApply, TaskBatch, TaskChange,
 };
-use strowger_core::state::{State, TenantKey, Wake};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{AgentId, CallId, CampaignName, LegId, NodeId, TenantKey};
+use strowger_model::limits::{DAY_MS, TASKS_PER_COMMAND};
+use strowger_model::number::E164;
+use strowger_model::outbound::compliance::read_compliance;
+use strowger_model::outbound::task::NewTask;
+use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
+use strowger_model::ports::Table;
+use strowger_model::site::{CampaignSpec, DiallingMode, ExtensionSpec};
+use strowger_model::time::TimeMs;
+use strowger_state::{State, Wake};
 
 use crate::world::{BEGIN, World, agent_spec, answered, ended, site, tenant};
 

@@ -10,11 +10,6 @@
 //! | `cluster` | Raft nodes in one process or in several, with a counter as their state (feature `cluster`) |
 //! | `sound` | voices and the codecs of phones (feature `sound`) |
 
-#![allow(
-    missing_docs,
-    reason = "the names of what tests start from say what it is"
-)]
-
 #[cfg(feature = "cluster")]
 pub mod cluster;
 pub mod dialer;

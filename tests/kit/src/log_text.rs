@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use strowger_core::ports::{EntryMeta, Proposal, RequestId};
+use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 
 /// Names a directory in which each test process saves its log, as a candidate for a golden log.
 pub const CAPTURE: &str = "STROWGER_CAPTURE_LOGS";

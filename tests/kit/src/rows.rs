@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use strowger_core::operations::event_types;
-use strowger_core::ports::{EntryMeta, Machine, Proposal, Row, Rows, RowsRead, Table};
-use strowger_core::state::decode_row;
-use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink};
+use strowger_engine::ExchangeMachine;
+use strowger_model::encoding::decode_row;
+use strowger_model::operations::event_types;
+use strowger_model::ports::{EntryMeta, Machine, Proposal, Row, Rows, RowsRead, Table};
+use strowger_state::{SharedState, Wake, WakeSink};
 
 /// Committed rows.
 #[derive(Clone, Default, PartialEq)]

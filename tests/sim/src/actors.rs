@@ -9,12 +9,12 @@ use strowger_actors::placement::ActorId;
 use strowger_actors::queue::window::{Counters, Windows};
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
-use strowger_core::call::LegTarget;
-use strowger_core::ids::{AgentId, CampaignName, NodeId, QueueName};
-use strowger_core::outbound::rules::dialer::next_task_due;
-use strowger_core::state::{SharedState, State, TenantKey};
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::TrunkReachability;
+use strowger_model::call::LegTarget;
+use strowger_model::ids::{AgentId, CampaignName, NodeId, QueueName, TenantKey};
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::TrunkReachability;
+use strowger_state::outbound::dialer::next_task_due;
+use strowger_state::{SharedState, State};
 use tokio::sync::watch;
 
 use crate::node::Lived;
@@ -65,7 +65,7 @@ impl Effects for SimEffects {
     fn send_options(
         &self,
         _: Vec<(IpAddr, LegTarget)>,
-        _: Option<TenantKey<strowger_core::ids::TrunkName>>,
+        _: Option<TenantKey<strowger_model::ids::TrunkName>>,
     ) -> BoxFuture<'_, u16> {
         let mut world = self.lived.sim.world();
         let (status, ms) = if !world.calm && world.chance.once_in(100) {

@@ -8,11 +8,11 @@ use std::time::Duration;
 use strowger_actors::command_client::CommandError;
 use strowger_actors::ports::LegEvent;
 use strowger_actors::withdrawal::Withdrawal;
-use strowger_core::call::{Caller, Cause};
-use strowger_core::ids::{Extension, NodeId};
-use strowger_core::number::E164;
-use strowger_core::state::command::{CallArrived, Command, Reply};
-use strowger_core::time::TimeMs;
+use strowger_model::call::{Caller, Cause};
+use strowger_model::command::{CallArrived, Command, Reply};
+use strowger_model::ids::{Extension, NodeId};
+use strowger_model::number::E164;
+use strowger_model::time::TimeMs;
 
 use crate::customers;
 use crate::exchange::{Entry, FromExchange, checkpoint};

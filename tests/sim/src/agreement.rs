@@ -12,12 +12,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ports::{EntryMeta, Machine, Proposal, Table};
-use strowger_core::state::command::{Command, Reply};
-use strowger_core::state::decode_row;
-use strowger_core::state::engine::machine::{decode_command, decode_reply};
 use strowger_lease::BootTime;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::codec::{decode_command, decode_reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::encoding::decode_row;
+use strowger_model::ports::{EntryMeta, Machine, Proposal, Table};
 
 use crate::liveness::boot_time;
 use crate::world::{Event, World};
@@ -564,7 +564,7 @@ impl World {
         index: u64,
         entry: &Entry,
         replies: &[Vec<u8>],
-        state: &strowger_core::state::SharedState,
+        state: &strowger_state::SharedState,
     ) {
         let hash = state.read().meta.hash;
         if self.plan.whole_log {

@@ -7,13 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::NodeId;
-use strowger_core::ports::{EntryMeta, Machine, Proposal};
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::step::{
-    BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step,
-};
+use strowger_model::command::Command;
+use strowger_model::ids::NodeId;
+use strowger_model::ports::{EntryMeta, Machine, Proposal};
+use strowger_state::State;
+use strowger_state::step::{BlockedCalls, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 
 use crate::chance::Chance;
 use crate::disk::Writes;
@@ -246,7 +244,7 @@ impl World {
                 let hung_up = &mut self.checks.talks.hung_up;
                 match step
                     .blocks
-                    .filter(|_| panics.count >= strowger_core::limits::QUARANTINE_TEARDOWN_PANICS)
+                    .filter(|_| panics.count >= strowger_model::limits::QUARANTINE_TEARDOWN_PANICS)
                 {
                     Some(BlockedCalls::Call(call)) => hung_up.extend([call]),
                     Some(BlockedCalls::Node(node)) => {

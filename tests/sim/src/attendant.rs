@@ -1,8 +1,8 @@
 //! An auto attendant with direct dial and dial-by-name, whose targets may be busy, unreachable or removed.
 
-use strowger_core::ids::{BlobId, Extension};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{
+use strowger_model::ids::{BlobId, Extension};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{
     DirectoryStep, FlowSpec, FlowStep, IvrTarget, MenuSpec, NamePart, NumberSpec, Script, Site,
     Target,
 };

@@ -1,8 +1,8 @@
 //! A CRM redirects callers, sends DTMF and places customer-first calls.
 
-use strowger_core::call::control::DtmfSequence;
-use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Dial};
+use strowger_model::call::control::DtmfSequence;
+use strowger_model::command::{Action, Command, Dial};
+use strowger_state::State;
 
 use crate::operators::act;
 use crate::site;

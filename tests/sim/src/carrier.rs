@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::breaker::dial::CarrierResponse;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Disposition, LegRole, LegRow};
-use strowger_core::ids::{CallId, LegId, TaskId};
-use strowger_core::outbound::task::Task;
-use strowger_core::state::State;
-use strowger_core::trunk::is_failover_status;
+use strowger_model::breaker::dial::CarrierResponse;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Disposition, LegRole, LegRow};
+use strowger_model::ids::{CallId, LegId, TaskId};
+use strowger_model::outbound::task::Task;
+use strowger_model::trunk::is_failover_status;
+use strowger_state::State;
 
 use crate::site::tenant;
 use crate::world::World;

@@ -6,13 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::acd::agent::AgentActivity;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::stage::Stage;
-use strowger_core::call::{CallRow, LegRole, ObservedLegState};
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::{Deadline, SharedState, State, decode_row};
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{CallRow, LegRole, ObservedLegState};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::{SharedState, State};
 
 use crate::customers::accounts;
 use crate::phones::{Far, Progress, RINGS_MAX};

@@ -1,10 +1,10 @@
 //! The real cluster clock over system clocks that step, and the invariants of time. The wiring repeats `cluster/src/clock.rs`.
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ports::{Machine, Proposal, RequestId};
-use strowger_core::state::State;
-use strowger_core::state::engine::machine::encode_step;
 use strowger_lease::ClusterClock;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::codec::encode_step;
+use strowger_model::ports::{Machine, Proposal, RequestId};
+use strowger_state::State;
 
 use crate::world::World;
 

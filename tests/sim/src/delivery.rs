@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::conversation::{
+use strowger_model::command::{Command, CrmChange, Reply, TaskChange, TaskReply};
+use strowger_model::conversation::{
     ConversationAction, ConversationChange as Change, Medium, MessageId, read,
 };
-use strowger_core::crm::Record;
-use strowger_core::ids::{InteractionId, TaskId};
-use strowger_core::outbound::task::{TaskState, read_task};
-use strowger_core::ports::Table;
-use strowger_core::state::command::{Command, CrmChange, Reply, TaskChange, TaskReply};
+use strowger_model::crm::Record;
+use strowger_model::ids::{InteractionId, TaskId};
+use strowger_model::outbound::task::{TaskState, read_task};
+use strowger_model::ports::Table;
 
 use crate::customers::{accounts, site};
 use crate::disk::Disk;

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
-use strowger_core::ports::{Row, Rows, RowsRead, Table};
+use strowger_model::ports::{Row, Rows, RowsRead, Table};
 
 type Key = (Table, Vec<u8>);
 /// The writes of one entry; `None` deletes a row.

@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use strowger_actors::ports::{LegAnswer, LegEvent, Legs};
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, Codec, LegRole, ObservedLegState};
-use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::limits::LEG_RECOVERY_MS;
-use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::time::TimeMs;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause, Codec, LegRole, ObservedLegState};
+use strowger_model::ids::{BlobId, CallId, LegId};
+use strowger_model::limits::LEG_RECOVERY_MS;
+use strowger_model::pbx::transfer::TransferReport;
+use strowger_model::time::TimeMs;
 
 use crate::node::Lived;
 use crate::phones::FromPhone;

@@ -1,7 +1,7 @@
 //! Users switch Follow Me on and off. Their mobiles accept, decline, or answer as voicemail does.
 
-use strowger_core::pbx::follow_me::FollowMeChange;
-use strowger_core::state::command::{Action, Command};
+use strowger_model::command::{Action, Command};
+use strowger_model::pbx::follow_me::FollowMeChange;
 
 use crate::operators::act;
 use crate::phones::Habit;

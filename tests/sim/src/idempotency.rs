@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::operations::idempotency::{
+use strowger_model::command::{AuthoredCommand, Command};
+use strowger_model::encoding::decode_row;
+use strowger_model::operations::idempotency::{
     IdempotencyRow, KeyedRequest, KeyedResponse, KeyedStep,
 };
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::access::{AuditRow, Author};
-use strowger_core::state::command::{AuthoredCommand, Command};
-use strowger_core::state::decode_row;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::access::{AuditRow, Author};
 
 use crate::world::World;
 

@@ -1,11 +1,11 @@
 //! Runners and operators that race over a few job rows, from any node.
 
-use strowger_core::operations::job::{
+use strowger_model::command::Command;
+use strowger_model::operations::job::{
     Job, JobChange, JobKind, JobState, JobStatus, MAIL_TARGET, QueueId,
 };
-use strowger_core::ports::RowsRead;
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
+use strowger_model::ports::RowsRead;
+use strowger_state::State;
 
 use crate::world::World;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::site::{NetworkSpec, Site};
-use strowger_core::state::State;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::site::{NetworkSpec, Site};
+use strowger_state::State;
 
 use crate::world::World;
 

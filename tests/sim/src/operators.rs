@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
-use strowger_core::acd::membership::MembershipChange;
-use strowger_core::ids::NodeId;
-use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command, Reply, SiteApply, SiteDelta};
+use strowger_model::acd::membership::MembershipChange;
+use strowger_model::command::{Action, Command, Reply, SiteApply, SiteDelta};
+use strowger_model::ids::NodeId;
+use strowger_state::State;
 
 use crate::customers;
 use crate::site;

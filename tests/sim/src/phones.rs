@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::DtmfDigit;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::DtmfDigit;
 
 use crate::carrier::OUTAGE_STATUS;
 use crate::customers;

@@ -1,6 +1,6 @@
 //! The parameters of one run: all follow from the seed.
 
-use strowger_core::state::FEATURE_LEVEL;
+use strowger_model::ports::FEATURE_LEVEL;
 
 use crate::chance::Chance;
 

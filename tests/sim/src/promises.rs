@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::Cause;
-use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command};
+use strowger_model::call::Cause;
+use strowger_model::call::stage::{Bridged, Stage};
+use strowger_model::command::{Action, Command};
+use strowger_model::ids::{CallId, LegId};
+use strowger_state::State;
 
 use crate::phones::Progress;
 use crate::world::World;

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use strowger_core::crm::ErasureMatch;
-use strowger_core::ports::{RowsRead, Table};
+use strowger_model::crm::ErasureMatch;
+use strowger_model::ports::{RowsRead, Table};
 
 use crate::chance::Chance;
 use crate::disk::Disk;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::CallRow;
-use strowger_core::ids::CallId;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::call::CallRow;
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::CallId;
 
 use crate::exchange::far_of;
 use crate::world::World;

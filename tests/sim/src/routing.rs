@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 
-use strowger_core::call::LegRow;
-use strowger_core::ids::{LegId, NodeId};
+use strowger_model::call::LegRow;
+use strowger_model::ids::{LegId, NodeId};
 
 use crate::exchange::{FromExchange, far_of};
 use crate::phones::FromPhone;

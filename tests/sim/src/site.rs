@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use strowger_core::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::{
+use strowger_model::ids::{AgentId, BlobId, Extension, QueueName, TenantId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::{
     AgentSpec, Callback, CallbackOrder, CallerId, DigestAlgorithm, ExtensionSpec, FailoverMode,
     NumberSpec, Numbering, QueueSpec, RouteSpec, Site, Strategy, Target, Treatment, TrunkSpec,
     WeightedEntry,
@@ -144,7 +144,7 @@ fn add_office_features(site: &mut Site) {
     let night = &mut site.hours.entry("reception".into()).or_default().night;
     (night.code, night.extensions) = ("*280".into(), extensions.clone());
     let route = RouteSpec {
-        pattern: strowger_core::pbx::dial_pattern::DialPattern::parse("7XX").ok(),
+        pattern: strowger_model::pbx::dial_pattern::DialPattern::parse("7XX").ok(),
         prepend: "5".into(),
         extensions,
         ..site.routes[0].clone()

@@ -2,9 +2,10 @@
 //!
 //! An old node runs today's code, but announces its own level.
 
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::{decode_command, encode_command};
-use strowger_core::state::{FEATURE_LEVEL, State};
+use strowger_model::command::Command;
+use strowger_model::command::codec::{decode_command, encode_command};
+use strowger_model::ports::FEATURE_LEVEL;
+use strowger_state::State;
 
 use crate::world::{Event, World};
 

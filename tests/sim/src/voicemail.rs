@@ -1,8 +1,8 @@
 //! Voicemail. There is no audio, so screening verdicts are random, and may be late, repeated or missing.
 
-use strowger_core::site::{MailboxOwner, MailboxSpec, NumberSpec, Script, Site, Target};
-use strowger_core::state::State;
-use strowger_core::state::command::{Command, VoicemailChange};
+use strowger_model::command::{Command, VoicemailChange};
+use strowger_model::site::{MailboxOwner, MailboxSpec, NumberSpec, Script, Site, Target};
+use strowger_state::State;
 
 use crate::site::tenant;
 use crate::world::World;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use strowger_actors::hint::Envelope;
-use strowger_core::ids::{CallId, LegId};
+use strowger_model::ids::{CallId, LegId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use strowger_core::cluster::address::NodeRow;
-use strowger_core::cluster::host::HostReport;
-use strowger_core::ids::NodeId;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
+use strowger_model::cluster::address::NodeRow;
+use strowger_model::cluster::host::HostReport;
+use strowger_model::command::Command;
+use strowger_model::ids::NodeId;
+use strowger_model::site::Site;
+use strowger_state::State;
 
 use crate::plan::Plan;
 use crate::world::{Event, World};

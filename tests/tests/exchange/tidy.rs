@@ -13,8 +13,9 @@ const TIERS: &[&[&str]] = &[
     &["api", "lease", "supervisor"],
     &["table", "document", "fax"],
     &["planning"],
-    &["core", "cluster", "sip", "media", "strowger"],
-    &["actors", "dialplan"],
+    &["model", "cluster", "sip", "media", "strowger"],
+    &["state", "dialplan"],
+    &["actors", "engine"],
     &["platform"],
     &["analytics", "lookup", "recording", "speech", "statistics"],
     &["site", "telephony"],
@@ -48,17 +49,20 @@ const BANNED_IN_CORE: &[&str] = &[
     "tokio::",
 ];
 
-/// Only these name the variants of `Stage`: the files of the stages, the row, and the invariants.
-/// Everybody else asks the row or the stage, so that a new stage is one file.
+/// Only these name the variants of `Stage`: the files of the stages, the row, their queries and the invariants.
+/// Everybody else asks the row or the stage, so that a new stage touches few files.
 const KNOW_STAGES: &[&str] = &[
     "/stages/",
-    "actors/core/src/call/stage.rs",
-    "actors/core/src/state/check.rs",
-    "actors/core/src/call.rs",
+    "actors/model/src/call/stage.rs",
+    "actors/model/src/call.rs",
+    "actors/state/src/acd.rs",
+    "actors/state/src/check.rs",
+    "actors/state/src/ivr/",
+    "actors/state/src/pbx/mod.rs",
 ];
 
 /// The file whose `apply` runs the rules that follow from changes, after each command.
-const ENGINE: &str = "actors/core/src/state/engine/machine.rs";
+const ENGINE: &str = "actors/engine/src/machine.rs";
 
 /// Every file of the repository (as a relative path) that is not built or fetched.
 fn files() -> Vec<PathBuf> {
@@ -138,7 +142,13 @@ fn crates_depend_downward_only() {
 fn deciding_code_has_no_clock_randomness_or_hash_order() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs"]) {
-        let deterministic = ["actors/core/src/", "actors/types/src/", "cluster/port/src/"];
+        let deterministic = [
+            "actors/engine/src/",
+            "actors/model/src/",
+            "actors/state/src/",
+            "actors/types/src/",
+            "cluster/port/src/",
+        ];
         if !deterministic.iter().any(|folder| path.starts_with(folder)) {
             continue;
         }
@@ -174,10 +184,7 @@ fn a_stage_is_known_in_its_own_file() {
             }
         }
     }
-    assert!(
-        wrong.is_empty(),
-        "ask the row or `Stage::handler`: {wrong:#?}"
-    );
+    assert!(wrong.is_empty(), "ask the row or `Stage::view`: {wrong:#?}");
 }
 
 #[test]
@@ -196,12 +203,12 @@ fn rules_that_follow_from_changes_run_from_one_place() {
     assert!(rules.contains("assign_calls"), "{rules:?}");
     let mut wrong = Vec::new();
     for (path, text) in &sources {
-        if !path.starts_with("actors/core/src/") || path == ENGINE {
+        if !path.starts_with("actors/engine/src/") || path == ENGINE {
             continue;
         }
         let program = text.split("#[cfg(test)]").next().unwrap_or_default();
         for rule in &rules {
-            let calls = ["self", "state"].map(|state| format!("{state}.{rule}("));
+            let calls = ["self", "engine"].map(|engine| format!("{engine}.{rule}("));
             if calls.iter().any(|call| program.contains(call)) {
                 wrong.push(format!("{path}: {rule}"));
             }

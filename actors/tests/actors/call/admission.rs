@@ -17,7 +17,7 @@ async fn take_over(bench: &mut Bench) -> (CallId, LegId) {
         incarnation,
         address: [127, 0, 2, 2].into(),
         version: String::new(),
-        level: strowger_core::state::FEATURE_LEVEL,
+        level: strowger_model::ports::FEATURE_LEVEL,
         witness: false,
     });
     let (call, caller) = bench.arrive("1090");

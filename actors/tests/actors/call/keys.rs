@@ -4,12 +4,12 @@ use std::sync::atomic::Ordering;
 
 use strowger_actors::limits::{CODE_AWAITED, DIALLING_PAUSE, RETRY, SECRET_REST};
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
-use strowger_core::site::{RoomSpec, SecureDtmfCheck, SecureDtmfSpec};
-use strowger_core::state::Wake;
-use strowger_core::state::command::{Action, Command};
+use strowger_model::call::reconcile::Audio;
+use strowger_model::command::{Action, Command};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::site::{RoomSpec, SecureDtmfCheck, SecureDtmfSpec};
+use strowger_state::Wake;
 use tokio::time::{Instant, sleep};
 
 use super::{Bench, answer, site};

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{BlobId, CallId, Extension, FlowName};
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{
+use strowger_model::call::reconcile::Audio;
+use strowger_model::command::{Command, SiteApply};
+use strowger_model::ids::{BlobId, CallId, Extension, FlowName};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, LookupStep, MenuSpec, NumberSpec,
     Prompt, Script, SecureDtmfCheck, SecureDtmfLookup, Site, Target,
 };
-use strowger_core::state::command::{Command, SiteApply};
 
 use super::told::{HANGS, PIN};
 use super::{Bench, answer, site};

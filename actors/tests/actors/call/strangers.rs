@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use strowger_core::call::Caller;
-use strowger_core::ids::Extension;
+use strowger_model::call::Caller;
+use strowger_model::ids::Extension;
 
 use super::{Bench, answer};
 

@@ -1,9 +1,9 @@
 //! The agent's leg of a talk has ended: which callers stay on the line.
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::Cause;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{BlobId, CallId, LegId, QueueName};
+use strowger_model::call::Cause;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::{BlobId, CallId, LegId, QueueName};
 
 use super::menus::flow;
 use super::{Bench, answer, ended};

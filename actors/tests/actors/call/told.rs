@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strowger_actors::ports::{DtmfRecipient, Legs, LookupFuture};
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause};
-use strowger_core::ids::{BlobId, CallId, LegId, TenantId};
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::ivr::flow::secure_dtmf::SecretCheckRequest;
-use strowger_core::pbx::transfer::TransferReport;
-use strowger_core::time::TimeMs;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause};
+use strowger_model::ids::{BlobId, CallId, LegId, TenantId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
+use strowger_model::pbx::transfer::TransferReport;
+use strowger_model::time::TimeMs;
 use tokio::sync::mpsc;
 
 /// Requests to the legs about an end that is committed.

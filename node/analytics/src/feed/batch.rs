@@ -5,10 +5,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use strowger_cluster::journal::{ChangedKeys, JournalView};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::encoding::decode;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::encoding::decode;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 
 use super::{
     Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::journal::{JournalView, Position};
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 use super::{CopyError, SourceKey};
 

@@ -11,10 +11,10 @@ pub(crate) mod limits;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::SharedState;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_state::SharedState;
 
 pub(crate) use self::batch::{Batch, advance};
 pub(crate) use self::checkpoint::Checkpoint;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strowger_api::ReportingCopy;
 use strowger_cluster::RequestPriority;
-use strowger_core::encoding;
-use strowger_core::ids::NodeId;
+use strowger_model::encoding;
+use strowger_model::ids::NodeId;
 use strowger_platform::peer::REPORTING;
 
 use super::Analytics;

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{FairMutex, Mutex};
 use strowger_cluster::Cluster;
-use strowger_core::ids::NodeId;
-use strowger_core::state::SharedState;
+use strowger_model::ids::NodeId;
 use strowger_platform::config::reporting::PostgresConfig;
+use strowger_state::SharedState;
 use tokio_postgres::types::Type;
 use tokio_util::sync::CancellationToken;
 

@@ -1,6 +1,6 @@
 //! Which results an erasure makes stale.
 
-use strowger_core::site::PrivacyLevel;
+use strowger_model::site::PrivacyLevel;
 
 use super::*;
 use crate::query::{Job, execute_on};

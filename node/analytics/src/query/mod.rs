@@ -22,7 +22,7 @@ use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 pub use self::dialect::dialect_warnings;
 pub use self::error::QueryError;

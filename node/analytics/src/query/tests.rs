@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 use serde_json::json;
-use strowger_core::site::PrivacyLevel;
+use strowger_model::site::PrivacyLevel;
 use strowger_platform::fault::OperatorError;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! A lexer for error messages, the audit trail and erasure. No access decision depends on it.
 
 use strowger_api::SQL_BYTES_MAX;
-use strowger_core::limits::AUDIT_TEXT_BYTES;
+use strowger_model::limits::AUDIT_TEXT_BYTES;
 
 use super::{QueryError, views};
 use crate::tables::{Column, TableDecl};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use strowger_core::site::PrivacyLevel;
+use strowger_model::site::PrivacyLevel;
 
 /// The restrictions of a query. The default has none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

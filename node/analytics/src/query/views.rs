@@ -1,6 +1,6 @@
 //! The temporary views that shadow the reporting tables, with a viewer's row filters and column masks.
 
-use strowger_core::site::PrivacyLevel;
+use strowger_model::site::PrivacyLevel;
 
 use super::{Masking, NameRanges, RowFilter, Viewer};
 use crate::tables::{ALL, Column, Scope, Sensitivity, TableDecl, Type};

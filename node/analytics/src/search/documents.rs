@@ -1,16 +1,16 @@
 //! What is searchable in each kind of row. A filter may only use a term that every matching row gets here.
 
-use strowger_core::attribution::Attribution;
-use strowger_core::call::LegRole;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::conversation::{ConversationRow, MessageId, read};
-use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::{Case, Customer, Interaction, Record, lead};
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
-use strowger_core::recording::RecordingRow;
-use strowger_core::statistics::counted::DrillDownStat;
-use strowger_core::transcript::{Speaker, TranscriptRow};
+use strowger_model::attribution::Attribution;
+use strowger_model::call::LegRole;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::conversation::{ConversationRow, MessageId, read};
+use strowger_model::crm::ownership::own_emails;
+use strowger_model::crm::{Case, Customer, Interaction, Record, lead};
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_model::recording::RecordingRow;
+use strowger_model::statistics::counted::DrillDownStat;
+use strowger_model::transcript::{Speaker, TranscriptRow};
 
 use super::terms::{Document, Field, Zone};
 use crate::tables::callback_number;

@@ -1,8 +1,8 @@
 //! Skips other people's events without decoding them. Events are too many and too short-lived to index.
 
-use strowger_core::crm::DataSubject;
-use strowger_core::ids::CustomerId;
-use strowger_core::number::DIGITS_MIN;
+use strowger_model::crm::DataSubject;
+use strowger_model::ids::CustomerId;
+use strowger_model::number::DIGITS_MIN;
 
 use super::terms::last_digits;
 
@@ -64,7 +64,7 @@ impl<'a> EventFilter<'a> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::state::encode_row;
+    use strowger_model::encoding::encode_row;
 
     use super::*;
 

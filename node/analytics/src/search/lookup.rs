@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use rusqlite::Connection;
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 use super::store::{self, Collection};
 use super::terms::{Field, Query};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rusqlite::{Connection, OptionalExtension, Result, params};
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 use super::terms::{Document, Field, Query, hash};
 
@@ -183,7 +183,7 @@ pub(super) fn names(db: &Connection, field: Field) -> Result<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::transcript::text::Phrase;
+    use strowger_model::transcript::text::Phrase;
 
     use super::*;
     use crate::search::Zone;

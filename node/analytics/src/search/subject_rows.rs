@@ -4,14 +4,14 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use strowger_core::conversation::ConversationRow;
-use strowger_core::crm::case::case_key;
-use strowger_core::crm::{DataSubject, keys};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::ports::{Row, RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::state::decode_row;
-use strowger_core::tables::calls::CDR;
+use strowger_model::conversation::ConversationRow;
+use strowger_model::crm::case::case_key;
+use strowger_model::crm::{DataSubject, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::{Row, RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_state::tables::calls::CDR;
 
 use super::event_filter::EventFilter;
 use super::lookup::SearchIndex;

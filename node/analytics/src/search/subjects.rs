@@ -6,20 +6,20 @@ use std::sync::LazyLock;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::crm::participant::mentioned_addresses;
-use strowger_core::crm::person::redact_numbers;
-use strowger_core::crm::{Version, VersionContent};
-use strowger_core::encoding::rewrite_strings;
-use strowger_core::ids::CallId;
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::outbound::task::Task;
-use strowger_core::ports::{Row, RowsRead, Table};
-use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::AuditRow;
-use strowger_core::site::Site;
-use strowger_core::state::engine::table::RowKey;
-use strowger_core::tables::{self, Context, Declaration, Erasure, Key, Subject, Visitor};
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::crm::person::redact_numbers;
+use strowger_model::crm::{Version, VersionContent};
+use strowger_model::encoding::rewrite_strings;
+use strowger_model::ids::CallId;
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::outbound::task::Task;
+use strowger_model::ports::{Row, RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::AuditRow;
+use strowger_model::site::Site;
+use strowger_state::crm::participant::mentioned_addresses;
+use strowger_state::table::RowKey;
+use strowger_state::tables::{self, Context, Declaration, Erasure, Key, Subject, Visitor};
 
 use super::terms::{Document, Field};
 

@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Display, Write};
 
-use strowger_core::ids::CallId;
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::transcript::text::{Phrase, normalise};
+use strowger_model::ids::CallId;
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::transcript::text::{Phrase, normalise};
 
 /// The length of the n-grams of digits, which is also how many digits a masked number shows.
 pub const GRAM: usize = 4;
@@ -30,7 +30,6 @@ const PAIRED: [Field; 8] = [
 
 /// An attribute that is matched exactly. Its values are stored as hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "most are named after their filter")]
 pub enum Field {
     Abandoned,
     Account,

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use rusqlite::{Connection, Result};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::CallId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::decode_row;
-use strowger_core::tables::calls::{CDR, RECORDING};
-use strowger_core::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::CallId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::tables::calls::{CDR, RECORDING};
+use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
 use super::store::{self, Collection};
 use super::subjects::{self, call_link};

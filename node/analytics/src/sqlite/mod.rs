@@ -15,11 +15,11 @@ use parking_lot::{FairMutex, Mutex, RwLock};
 use rusqlite::Connection;
 use strowger_cluster::Cluster;
 use strowger_cluster::journal::JournalView;
-use strowger_core::cluster::host::DiskStatus;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::state::SharedState;
+use strowger_model::cluster::host::DiskStatus;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
 use strowger_platform::disk::DiskSpace;
+use strowger_state::SharedState;
 
 use self::files::{Files, Stamp};
 use self::sink::SqliteSink;

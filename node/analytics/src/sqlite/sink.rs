@@ -1,8 +1,8 @@
 //! The feed's SQL for SQLite.
 
 use rusqlite::{Connection, ToSql, params_from_iter};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ports::{RowsRead, Table};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ports::{RowsRead, Table};
 
 use crate::feed::{
     Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, index_ddl,

@@ -1,8 +1,8 @@
 //! Agents' time, by state and by interval.
 
-use strowger_core::acd::agent_span::AgentSpanRow;
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, interval_quarter};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent_span::AgentSpanRow;
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, interval_quarter};
+use strowger_model::time::TimeMs;
 
 use super::Projector;
 use super::value::seconds;

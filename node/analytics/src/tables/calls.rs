@@ -1,18 +1,18 @@
 //! Finished calls and their segments. DTMF input, secure-entry results and notes are left out.
 
-use strowger_core::call::LegRole;
-use strowger_core::call::cdr::{CdrDirection, CdrRow};
-use strowger_core::call::data::is_private;
-use strowger_core::call::segment::SegmentKind;
-use strowger_core::ids::{AgentId, QueueName};
-use strowger_core::number::{DIGITS_MIN, E164};
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::review::VOICE;
-use strowger_core::site::Script;
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
 use strowger_dialplan::numbering;
 use strowger_dialplan::party::party;
+use strowger_model::call::LegRole;
+use strowger_model::call::cdr::{CdrDirection, CdrRow};
+use strowger_model::call::data::is_private;
+use strowger_model::call::segment::SegmentKind;
+use strowger_model::ids::{AgentId, QueueName};
+use strowger_model::number::{DIGITS_MIN, E164};
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::review::VOICE;
+use strowger_model::site::Script;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
 
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
 use super::value::{divided, json_object, seconds};

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use jiff::civil::DateTime;
-use strowger_core::acd::survey::Survey;
-use strowger_core::attribution::Attribution;
-use strowger_core::call::data::is_private;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::ids::{AgentId, CustomerId, QueueName, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::survey::Survey;
+use strowger_model::attribution::Attribution;
+use strowger_model::call::data::is_private;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{AgentId, CustomerId, QueueName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::time::TimeMs;
 
 use super::value::json_object;
 

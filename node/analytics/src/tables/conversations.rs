@@ -1,8 +1,8 @@
 //! Conversations of the digital channels, without their messages and notes.
 
-use strowger_core::acd::survey::{SCORE, Survey};
-use strowger_core::conversation::{CloseReason, ConversationRow, Medium};
-use strowger_core::ports::RowsRead;
+use strowger_model::acd::survey::{SCORE, Survey};
+use strowger_model::conversation::{CloseReason, ConversationRow, Medium};
+use strowger_model::ports::RowsRead;
 
 use super::contacts::{Contact, current_customer, outcome_row, survey_row};
 use super::value::seconds;

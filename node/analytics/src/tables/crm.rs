@@ -2,12 +2,12 @@
 
 use std::iter::once;
 
-use strowger_core::crm::case::appointment::Appointment;
-use strowger_core::crm::customer::read_customer;
-use strowger_core::crm::{Case, Channel, Customer, Interaction, Record};
-use strowger_core::ids::CallId;
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
+use strowger_model::crm::case::appointment::Appointment;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::{Case, Channel, Customer, Interaction, Record};
+use strowger_model::ids::CallId;
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
 
 use super::value::{json_array, json_object, seconds};
 use super::{Projector, Row};

@@ -1,6 +1,6 @@
 //! What a reporting table declares. Both DDLs, the scoped views and the reference page derive from it.
 
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 /// A reporting table.
 #[derive(Debug)]

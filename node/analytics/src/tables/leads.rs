@@ -2,10 +2,10 @@
 
 use std::iter::once;
 
-use strowger_core::call::data::is_private;
-use strowger_core::outbound::list::LeadList;
-use strowger_core::outbound::recipient::{EMAIL, is_address_key};
-use strowger_core::outbound::task::{Attempt, Task};
+use strowger_model::call::data::is_private;
+use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::recipient::{EMAIL, is_address_key};
+use strowger_model::outbound::task::{Attempt, Task};
 
 use super::value::{json_array, json_object};
 use super::{Projector, Row};

@@ -12,7 +12,7 @@ macro_rules! table {
         pub(super) static $table: super::TableDecl = super::TableDecl {
             name: $name,
             doc: concat!($($doc),+).trim_ascii(),
-            sources: &[$(strowger_core::ports::Table::$source),+],
+            sources: &[$(strowger_model::ports::Table::$source),+],
             scope: super::Scope::$scope,
             indexes: &[$(super::Index::$index(&$indexed)),*],
             columns: &[$(super::Column {

@@ -22,7 +22,7 @@ mod site;
 mod tests;
 mod value;
 
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 pub use self::crm::callback_number;
 pub use self::declaration::{Column, Index, Scope, Sensitivity, TableDecl, Type};

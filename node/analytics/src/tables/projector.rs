@@ -7,14 +7,14 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::PastContact;
-use strowger_core::crm::merge::merged_id_of;
-use strowger_core::encoding::decode;
-use strowger_core::ids::ReviewId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{Numbering, Site};
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::PastContact;
+use strowger_model::crm::merge::merged_id_of;
+use strowger_model::encoding::decode;
+use strowger_model::ids::ReviewId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{Numbering, Site};
+use strowger_model::time::TimeMs;
 
 use super::{ALL, TableDecl, Value, agents, calls, conversations, crm, leads, reviews, site};
 

@@ -1,11 +1,11 @@
 //! A call's stays in queues. They are rebuilt from the facts that the queue statistics counted, so the two agree.
 
-use strowger_core::acd::wait_reason::WaitReason;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Disposition, QueueExit};
-use strowger_core::ids::AgentId;
-use strowger_core::statistics::counted::CountedFact;
-use strowger_core::statistics::tally::{Fact, StatsCounters};
+use strowger_model::acd::wait_reason::WaitReason;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Disposition, QueueExit};
+use strowger_model::ids::AgentId;
+use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::tally::{Fact, StatsCounters};
 
 use super::contacts::Contact;
 use super::value::seconds;

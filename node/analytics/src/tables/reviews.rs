@@ -1,9 +1,9 @@
 //! Quality reviews. The source is the score, which outlives its review and is what the statistics count.
 
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::score::ScoreRow;
-use strowger_core::quality::store::read_review;
-use strowger_core::quality::{Contact, ReviewRow};
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::score::ScoreRow;
+use strowger_model::quality::store::read_review;
+use strowger_model::quality::{Contact, ReviewRow};
 
 use super::value::{divided, json_object};
 use super::{Projector, Row};

@@ -1,10 +1,10 @@
 //! Dimension tables from the current site version. They name each setting, so no PIN or credential can slip in.
 
-use strowger_core::crm::field::FieldSpec;
-use strowger_core::ids::{AgentId, CampaignName, KindName, QueueName, TrunkName};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{AgentSpec, CampaignSpec, QueueSpec, Site, TrunkSpec};
-use strowger_core::state::SiteRow;
+use strowger_model::crm::field::FieldSpec;
+use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TrunkName};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::row::SiteRow;
+use strowger_model::site::{AgentSpec, CampaignSpec, QueueSpec, Site, TrunkSpec};
 
 use super::Row;
 use super::value::seconds;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use jiff::civil::Date;
 use rusqlite::types::{Assign, Null, ToSql};
-use strowger_core::ids;
-use strowger_core::number::E164;
-use strowger_core::time::TimeMs;
+use strowger_model::ids;
+use strowger_model::number::E164;
+use strowger_model::time::TimeMs;
 
 /// A cell. Text is never empty and has no NUL, which PostgreSQL rejects.
 #[derive(Clone, Debug, PartialEq)]

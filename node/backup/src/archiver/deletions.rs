@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::operations::job::{DELETIONS_TARGET, QueueId};
-use strowger_core::ports::Table;
-use strowger_core::state::command::Command;
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::command::Command;
+use strowger_model::operations::job::{DELETIONS_TARGET, QueueId};
+use strowger_model::ports::Table;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_platform::object_store::{self, LOCKED};

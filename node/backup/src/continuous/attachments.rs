@@ -6,11 +6,11 @@ use std::io;
 use std::path::Path;
 
 use strowger_cluster::log_copy::LogEntry;
-use strowger_core::conversation::{AttachmentFile, ConversationChange};
-use strowger_core::ports::Table;
-use strowger_core::scan::scan_all;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::decode_command;
+use strowger_model::command::Command;
+use strowger_model::command::codec::decode_command;
+use strowger_model::conversation::{AttachmentFile, ConversationChange};
+use strowger_model::ports::Table;
+use strowger_model::scan::scan_all;
 use strowger_platform::fault::OperatorError;
 use strowger_recording::attachments::AttachmentStore;
 use strowger_service::NodeContext;

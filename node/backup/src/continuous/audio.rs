@@ -7,10 +7,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::ids::{BlobId, RecordingId};
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::decode_row;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{BlobId, RecordingId};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
 use strowger_platform::fault::code;
 use strowger_recording::chunk;
 use strowger_recording::layout::Layout;

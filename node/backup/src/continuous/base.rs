@@ -5,15 +5,15 @@ use std::io;
 use std::sync::Arc;
 
 use strowger_cluster::Build;
-use strowger_core::cluster::meta::{META_KEY, MetaRow};
-use strowger_core::conversation::AttachmentRow;
-use strowger_core::encoding::encode;
-use strowger_core::ids::{AttachmentId, NodeId, RecordingId};
-use strowger_core::ports::Table;
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::{State, decode_row};
+use strowger_model::cluster::meta::{META_KEY, MetaRow};
+use strowger_model::conversation::AttachmentRow;
+use strowger_model::encoding::{decode_row, encode};
+use strowger_model::ids::{AttachmentId, NodeId, RecordingId};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
+use strowger_state::State;
 
 use super::attachments;
 use super::catalog::Catalog;

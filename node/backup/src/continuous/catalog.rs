@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::{OperatorError, code};
 
 use super::head::{Base, Checkpoint, Head};

@@ -4,8 +4,8 @@
 use serde::{Deserialize, Serialize};
 use strowger_cluster::Build;
 use strowger_cluster::copy::CopyPosition;
-use strowger_core::cluster::meta::MetaRow;
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::meta::MetaRow;
+use strowger_model::time::TimeMs;
 
 /// The version of the archive format.
 pub(super) const FORMAT: u32 = 1;

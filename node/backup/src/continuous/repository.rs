@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use strowger_core::encoding::{decode, encode};
+use strowger_model::encoding::{decode, encode};
 use strowger_platform::object_store::{Backend, HIDDEN, LOCKED};
 use strowger_platform::secrets::SealKey;
 use strowger_supervisor::task;

@@ -1,12 +1,12 @@
 //! Tests of retention, gaps and clock steps, on an archive whose objects have names but no real content.
 
 use strowger_cluster::Build;
-use strowger_core::encoding::encode;
-use strowger_core::ids::RecordingId;
-use strowger_core::limits::DAY_MS;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::encoding::encode;
+use strowger_model::ids::RecordingId;
+use strowger_model::limits::DAY_MS;
+use strowger_model::time::TimeMs;
 use strowger_platform::object_store::Backend;
+use strowger_state::State;
 use tempfile::TempDir;
 
 use super::audio::Audio;

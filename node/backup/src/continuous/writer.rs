@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use strowger_cluster::Cluster;
 use strowger_cluster::copy::CopyPosition;
-use strowger_core::encoding::encode;
-use strowger_core::ids::NodeId;
-use strowger_core::limits::DAY_MS;
+use strowger_model::encoding::encode;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::DAY_MS;
 use strowger_platform::continuous_backup::{Progress, Settings};
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;

@@ -4,16 +4,17 @@ use std::path::Path;
 
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource, RawStore};
-use strowger_core::ports::{Machine, RowsRead};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_core::time::TimeMs;
+use strowger_engine::ExchangeMachine;
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::ports::{Machine, RowsRead};
+use strowger_model::time::TimeMs;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
-use strowger_platform::doctor::NoopWakeSink;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
+use strowger_state::NoopWakeSink;
+use strowger_state::SharedState;
 
 use super::postcard::{self, raft};
 use super::{

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use strowger_cluster::copy::RowsWriter;
 use strowger_cluster::offline::split_key;
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::SealKey;
@@ -72,7 +72,7 @@ pub fn migrate(options: &MigrateOptions) -> Result<(), OperatorError> {
     println!(
         "CDRs and statistics now have a retention period. Set `records_days` under [tenant] before the next \
          `strowger site apply`: without it, those older than {} days are then deleted.",
-        strowger_core::limits::RECORDS_DAYS
+        strowger_model::limits::RECORDS_DAYS
     );
     Ok(())
 }
@@ -103,7 +103,7 @@ fn clear(target: &Path) {
 
 /// Converts stored rows into a rows file, the form in which a backup has them.
 fn convert_rows(
-    rows: impl Iterator<Item = Result<strowger_core::ports::Row, String>>,
+    rows: impl Iterator<Item = Result<strowger_model::ports::Row, String>>,
     seal: Option<&SealKey>,
     source: &Path,
     file: &Path,

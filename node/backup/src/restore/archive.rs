@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::object_store::Backend;

@@ -5,10 +5,10 @@ use std::io;
 use std::path::Path;
 
 use strowger_cluster::copy::RowsFile;
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::ports::Table;
-use strowger_core::state::decode_row;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding::decode_row;
+use strowger_model::ports::Table;
+use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_platform::fault::OperatorError;
 
 use super::RestoreOptions;

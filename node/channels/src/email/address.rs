@@ -1,9 +1,9 @@
 //! Addresses: the recipients of an inbound e-mail, and internationalised domains (RFC 5891).
 
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     InboundMessage, MailEnvelope, is_same_address, participants, read,
 };
-use strowger_core::limits::{LABEL_BYTES, MAIL_RECIPIENTS};
+use strowger_model::limits::{LABEL_BYTES, MAIL_RECIPIENTS};
 use strowger_platform::mail_server::is_address;
 
 use crate::connector::Session;

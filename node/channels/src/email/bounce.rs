@@ -1,12 +1,12 @@
 //! Bounces (RFC 3464): finds the message that one concerns, even under a rewritten Message-ID, and fails it.
 
 use mail_parser::MimeHeaders;
-use strowger_core::conversation::{
+use strowger_delivery::smtp::reply::enhanced_status;
+use strowger_model::conversation::{
     ConversationChange, FailedRecipient, Message, MessageId, MessageStatus, SendResult,
     participants, read,
 };
-use strowger_core::limits::MAIL_RECIPIENTS;
-use strowger_delivery::smtp::reply::enhanced_status;
+use strowger_model::limits::MAIL_RECIPIENTS;
 use strowger_service::conversation;
 use strowger_service::error::ApiError;
 

@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 use lettre::address::{Address, Envelope};
 use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Attachment, IntoBody, Mailbox, MessageBuilder, MultiPart, SinglePart};
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     ConversationRow, MailEnvelope, Message, MessageId, MessageSender, is_same_address,
     participants, read,
 };
@@ -19,7 +19,7 @@ pub(super) fn compose(
     session: &Session,
     row: &ConversationRow,
     message: &Message,
-    files: Vec<(strowger_core::conversation::Attachment, Vec<u8>)>,
+    files: Vec<(strowger_model::conversation::Attachment, Vec<u8>)>,
 ) -> Result<lettre::Message, String> {
     let envelope = participants::envelope_of(row, message);
     let parent = envelope

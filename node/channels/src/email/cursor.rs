@@ -99,7 +99,7 @@ impl Cursor {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::limits::LABEL_BYTES;
+    use strowger_model::limits::LABEL_BYTES;
 
     use super::*;
     use crate::limits::CURSOR_GAPS;

@@ -2,7 +2,7 @@
 //! sender's clock.
 
 use mail_parser::{DateTime, Received};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 use super::import::Download;
 use super::mime;

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     Attachment, ConversationAction, InboundMessage, InboundRouting, MailEnvelope, MessageContent,
     MessageId, MessageSender, read,
 };
-use strowger_core::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
-use strowger_core::time::TimeMs;
+use strowger_model::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
 use strowger_service::error::ApiError;

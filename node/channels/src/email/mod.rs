@@ -24,9 +24,9 @@ mod truncation;
 pub mod unsubscribe;
 
 use rustls_pki_types::CertificateDer;
-use strowger_core::state::State;
 use strowger_delivery::smtp::{Client, Secret};
 use strowger_platform::http_client::parse_ca_certificates;
+use strowger_state::State;
 
 use crate::connector::{Session, blocking};
 use crate::limits;

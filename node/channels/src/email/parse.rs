@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use mail_parser::{Address, Message};
-use strowger_core::conversation::{ConversationParty, InboundMessage, MessageContent};
-use strowger_core::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
+use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent};
+use strowger_model::limits::{ATTACHMENT_BYTES, ATTACHMENTS, BODY_BYTES, LABEL_BYTES, THREAD_KEYS};
 use strowger_platform::mail_server::is_address;
 use strowger_service::conversation::preview::sniffed_type;
 

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jiff::civil::Date;
-use strowger_core::conversation::{MailImport, MailPass, read};
-use strowger_core::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
-use strowger_core::tables::conversations::CLOSED_CONVERSATION;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::{MailImport, MailPass, read};
+use strowger_model::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
+use strowger_model::time::TimeMs;
 use strowger_platform::failure::{Backoff, redact};
 use strowger_service::conversation;
+use strowger_state::tables::conversations::CLOSED_CONVERSATION;
 use tokio::time::Instant;
 
 use super::cursor::{Cursor, Position};

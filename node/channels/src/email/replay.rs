@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::conversation::read::customers_at;
-use strowger_core::conversation::{ConversationAction, MessageContent, MessageId, MessageSender};
-use strowger_core::crm::{ErasureRow, Tombstone, keys};
-use strowger_core::ports::Table;
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::read::customers_at;
+use strowger_model::conversation::{ConversationAction, MessageContent, MessageId, MessageSender};
+use strowger_model::crm::{ErasureRow, Tombstone, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ports::Table;
+use strowger_model::time::TimeMs;
 use strowger_service::conversation;
 use strowger_service::crm::customers::read_blocking;
 

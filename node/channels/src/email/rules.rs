@@ -2,8 +2,8 @@
 
 use mail_parser::Message;
 use mail_parser::parsers::MessageStream;
-use strowger_core::ids::QueueName;
-use strowger_core::site::EmailRule;
+use strowger_model::ids::QueueName;
+use strowger_model::site::EmailRule;
 
 /// Where mail servers record the envelope recipient, which reveals an alias or Bcc.
 const RECIPIENT_HEADERS: [&str; 6] = [

@@ -1,6 +1,6 @@
 //! Parsing of broken, hostile and unusual mail.
 
-use strowger_core::conversation::InboundMessage;
+use strowger_model::conversation::InboundMessage;
 
 use super::automatic::Origin;
 use super::parse::{Email, parse};

@@ -1,7 +1,7 @@
 //! Threading: our Message-IDs, and the signed token that finds a conversation when a client drops `References`.
 
-use strowger_core::conversation::{InboundMessage, MessageId, read};
-use strowger_core::ids::InteractionId;
+use strowger_model::conversation::{InboundMessage, MessageId, read};
+use strowger_model::ids::InteractionId;
 use strowger_platform::secrets::Vault;
 
 use crate::connector::Session;

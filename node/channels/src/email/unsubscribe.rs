@@ -2,11 +2,11 @@
 //!
 //! A token signs the recipient's DNC key and client. It needs no stored row, so it outlives the message and campaign.
 
-use strowger_core::conversation::{InboundMessage, InboundRouting, keywords};
-use strowger_core::ids::ClientName;
-use strowger_core::number::E164;
-use strowger_core::outbound::recipient::address_key;
-use strowger_core::site::Web;
+use strowger_model::conversation::{InboundMessage, InboundRouting, keywords};
+use strowger_model::ids::ClientName;
+use strowger_model::number::E164;
+use strowger_model::outbound::recipient::address_key;
+use strowger_model::site::Web;
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::propose;

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use strowger_core::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER, SmsChange, TO_HEADER};
-use strowger_core::conversation::{
+use strowger_dialplan::{numbering, phone};
+use strowger_model::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER, SmsChange, TO_HEADER};
+use strowger_model::conversation::{
     ConversationChange, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
     Message, MessageContent, MessageSender, keywords, participants, read,
 };
-use strowger_core::ids::AccountId;
-use strowger_core::number::E164;
-use strowger_core::site::{AccountSpec, Site};
-use strowger_dialplan::{numbering, phone};
+use strowger_model::ids::AccountId;
+use strowger_model::number::E164;
+use strowger_model::site::{AccountSpec, Site};
 use strowger_platform::failure::Failure;
 use strowger_service::error::ApiError;
 use strowger_service::{NodeContext, conversation};

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use serde_json::Value;
-use strowger_core::conversation::{ConversationRow, Message};
-use strowger_core::site::{SmsAlphabet, SmsProtocol, SmsSpec};
+use strowger_model::conversation::{ConversationRow, Message};
+use strowger_model::site::{SmsAlphabet, SmsProtocol, SmsSpec};
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::{
     Client, Destinations, Response, oauth, parse_ca_certificates, parse_json,

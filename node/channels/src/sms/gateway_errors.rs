@@ -1,7 +1,7 @@
 //! Classifies the responses of HTTP gateways: Twilio's by error code, and others by status and wording.
 
 use serde_json::Value;
-use strowger_core::site::{SmsProtocol, SmsSpec};
+use strowger_model::site::{SmsProtocol, SmsSpec};
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::http_client::Response;
 

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 use std::time::Instant;
 
 use serde_json::Value;
-use strowger_core::conversation::{InboundMessage, InboundRouting};
-use strowger_core::site::SmsProtocol;
+use strowger_model::conversation::{InboundMessage, InboundRouting};
+use strowger_model::site::SmsProtocol;
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error};
 use strowger_service::error::ApiError;
 use tokio::sync::Semaphore;

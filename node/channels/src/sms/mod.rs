@@ -21,7 +21,7 @@ mod smpp_status;
 mod submit;
 
 // The codecs import their settings from here, so that the fuzz target builds without the core.
-use strowger_core::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
+use strowger_model::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
 
 use crate::connector::Session;
 

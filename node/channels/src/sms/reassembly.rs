@@ -1,9 +1,9 @@
 //! Turns the replicated parts of concatenated texts into messages.
 
-use strowger_core::conversation::sms::{Reassembly, SmsChange, SmsPartsRow};
-use strowger_core::limits::SMS_REASSEMBLY_MS;
-use strowger_core::site::SmsAlphabet;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::sms::{Reassembly, SmsChange, SmsPartsRow};
+use strowger_model::limits::SMS_REASSEMBLY_MS;
+use strowger_model::site::SmsAlphabet;
+use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 
 use super::account::Account;
@@ -79,7 +79,7 @@ fn join(row: &SmsPartsRow, alphabet: SmsAlphabet) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::conversation::sms::{SmsEnvelope, SmsPart};
+    use strowger_model::conversation::sms::{SmsEnvelope, SmsPart};
 
     use super::*;
 

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use strowger_core::conversation::{MessageId, MessageStatus};
+use strowger_model::conversation::{MessageId, MessageStatus};
 use strowger_platform::failure::{Backoff, Failure, Scope};
 use tokio::time::Instant;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustls_pki_types::ServerName;
-use strowger_core::conversation::sms::{SmsChange, SmsEnvelope, SmsPart};
-use strowger_core::limits::SMS_PART_BYTES;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::sms::{SmsChange, SmsEnvelope, SmsPart};
+use strowger_model::limits::SMS_PART_BYTES;
+use strowger_model::time::TimeMs;
 use strowger_platform::http_client::{parse_ca_certificates, tls_config};
 use strowger_service::error::ApiError;
 use tokio::net::TcpStream;

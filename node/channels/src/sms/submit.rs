@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::conversation::sms::SmsChange;
-use strowger_core::conversation::{ConversationRow, Message, MessageId};
+use strowger_model::conversation::sms::SmsChange;
+use strowger_model::conversation::{ConversationRow, Message, MessageId};
 use strowger_platform::failure::{Failure, Scope};
 use strowger_platform::fault::code;
 use tokio::sync::watch;

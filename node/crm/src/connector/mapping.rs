@@ -4,11 +4,11 @@
 //! of an answer is left out and told, so that one odd value does not cost the card.
 
 use strowger_api::CustomerLine;
-use strowger_core::crm::{ExternalContact, Profile, field};
-use strowger_core::ids::{ClientName, CrmName};
-use strowger_core::site::{CrmSpec, Site};
 use strowger_dialplan::phone;
 use strowger_lookup::answers::Fields;
+use strowger_model::crm::{ExternalContact, Profile, field};
+use strowger_model::ids::{ClientName, CrmName};
+use strowger_model::site::{CrmSpec, Site};
 use strowger_service::crm::customers::profile_from_line;
 use strowger_service::crm::fields;
 use strowger_site::record_kind::customer_kind;
@@ -114,9 +114,9 @@ fn without_effect(site: &Site, profile: &Profile) -> Vec<String> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use strowger_core::crm::{FieldSpec, FieldType};
-    use strowger_core::ids::QueueName;
-    use strowger_core::site::{ClientSpec, LookupSpec};
+    use strowger_model::crm::{FieldSpec, FieldType};
+    use strowger_model::ids::QueueName;
+    use strowger_model::site::{ClientSpec, LookupSpec};
 
     use super::*;
 

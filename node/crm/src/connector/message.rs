@@ -1,11 +1,11 @@
 //! The message with which a call is written to a company's own system.
 
 use serde_json::{Value, json};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::{CrmName, QueueName, RecordingId};
-use strowger_core::site::{CrmSpec, Site};
-use strowger_core::time::TimeMs;
 use strowger_dialplan::directory::to_e164;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ids::{CrmName, QueueName, RecordingId};
+use strowger_model::site::{CrmSpec, Site};
+use strowger_model::time::TimeMs;
 
 use crate::limits;
 
@@ -84,7 +84,7 @@ pub fn message(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::encoding;
+    use strowger_model::encoding;
 
     use super::*;
 

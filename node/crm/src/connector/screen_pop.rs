@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use strowger_actors::command_client::CommandClient;
 use strowger_actors::wake::WakeHub;
-use strowger_core::call::CallRow;
-use strowger_core::crm::{ExternalContact, ScreenPop, ScreenPopResponse};
-use strowger_core::ids::{CallId, CrmName, NodeId, TenantId};
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::ivr::flow::lookup::LookupRequest;
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, CrmChange};
-use strowger_core::state::{SharedState, Wake};
 use strowger_lookup::Lookups;
+use strowger_model::call::CallRow;
+use strowger_model::command::{Command, CrmChange};
+use strowger_model::crm::{ExternalContact, ScreenPop, ScreenPopResponse};
+use strowger_model::ids::{CallId, CrmName, NodeId, TenantId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::lookup::LookupRequest;
+use strowger_model::site::Site;
+use strowger_state::{SharedState, Wake};
 use strowger_supervisor::task;
 
 use super::mapping::map_customer;

@@ -6,23 +6,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::{WriteBack, keys};
-use strowger_core::ids::{CrmName, TenantId};
-use strowger_core::limits::DAY_MS;
-use strowger_core::operations::dead_letter::Delivery;
-use strowger_core::operations::job::{EXPIRED, QueueId};
-use strowger_core::ports::Table;
-use strowger_core::scan::scan_all;
-use strowger_core::site::CrmSpec;
-use strowger_core::state::command::{Command, CrmChange};
-use strowger_core::state::decode_row;
-use strowger_core::state::engine::store::{lookup_secret, secret_key};
 use strowger_delivery::dead_letters;
 use strowger_delivery::http_post::WebhookMessage;
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::{Command, CrmChange};
+use strowger_model::crm::{WriteBack, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CrmName, TenantId};
+use strowger_model::keys::{lookup_secret, secret_key};
+use strowger_model::limits::DAY_MS;
+use strowger_model::operations::dead_letter::Delivery;
+use strowger_model::operations::job::{EXPIRED, QueueId};
+use strowger_model::ports::Table;
+use strowger_model::scan::scan_all;
+use strowger_model::site::CrmSpec;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search;
 use strowger_service::recording::links::path_until;

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use rustls_pki_types::CertificateDer;
 use serde_json::{Map, Value};
-use strowger_core::site::JsonSource;
 use strowger_lookup::answers::field;
+use strowger_model::site::JsonSource;
 use strowger_platform::failure::{Backoff, Failure, Scope};
 use strowger_platform::http_client::{Client, Destinations, Response, describe_error, parse_json};
 use url::Url;

@@ -12,15 +12,14 @@ mod sources;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::crm::{ImportRow, keys};
-use strowger_core::encoding::encode;
-use strowger_core::ids::{CopyName, TenantId};
-use strowger_core::limits::IMPORT_TEXT_BYTES;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{Site, SyncSpec};
-use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, CrmChange, SyncUpdate};
+use strowger_model::crm::{ImportRow, keys};
+use strowger_model::encoding::{decode_row, encode};
+use strowger_model::ids::{CopyName, TenantId};
+use strowger_model::limits::IMPORT_TEXT_BYTES;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{Site, SyncSpec};
+use strowger_model::time::TimeMs;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
@@ -246,7 +245,7 @@ mod tests {
         (row.mark, row.ended_at) = (job.kept("monday"), Some(TimeMs(2)));
         job.row = Some(row);
         assert_eq!(job.mark(), Some("monday"));
-        job.spec.from = strowger_core::site::SyncSource::File("other.csv".to_owned());
+        job.spec.from = strowger_model::site::SyncSource::File("other.csv".to_owned());
         assert_eq!(job.mark(), None);
         assert_eq!(job.kept(&"x".repeat(IMPORT_TEXT_BYTES)), "");
     }

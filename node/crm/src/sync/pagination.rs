@@ -1,8 +1,8 @@
 //! Finds the next page of an HTTP source: by Link header, URL, cursor or page number.
 
 use serde_json::Value;
-use strowger_core::site::JsonSource;
 use strowger_lookup::answers::field;
+use strowger_model::site::JsonSource;
 use url::Url;
 
 /// Where common APIs put the next page's URL: OData, Salesforce, HubSpot, JSON:API, HAL, Zendesk, Django.

@@ -6,10 +6,10 @@ mod dial;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use strowger_core::call::{Cause, Disposition, QueueEntry};
-use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::{Transfer, TransferProgress};
-use strowger_core::time::TimeMs;
+use strowger_model::call::{Cause, Disposition, QueueEntry};
+use strowger_model::ids::LegId;
+use strowger_model::pbx::transfer::{Transfer, TransferProgress};
+use strowger_model::time::TimeMs;
 
 use self::dial::{begin_dial, dial_application, new_account_code};
 use super::cause::{UNDEFINED, cause_text, hangup_cause};

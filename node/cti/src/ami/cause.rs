@@ -1,6 +1,6 @@
 //! Hangup causes as Asterisk reports them. The CDR has those of RFC 3398, which differ for some SIP statuses.
 
-use strowger_core::call::{Cause, Disposition};
+use strowger_model::call::{Cause, Disposition};
 
 use super::channel::{Channel, ChannelState, channels};
 use super::message::Message;

@@ -1,8 +1,8 @@
 //! A leg as an Asterisk channel, and a conversation as a bridge.
 
-use strowger_core::call::data::Variables;
-use strowger_core::call::{Cause, DesiredLegState, LegRole, LegRow};
-use strowger_core::ids::LegId;
+use strowger_model::call::data::Variables;
+use strowger_model::call::{Cause, DesiredLegState, LegRole, LegRow};
+use strowger_model::ids::LegId;
 use strowger_service::statistics::queue_log::unique_id;
 
 use super::message::Message;

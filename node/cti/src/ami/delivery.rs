@@ -113,7 +113,7 @@ fn render(batch: &Batch, dialplan: Dialplan, filters: &Filters) -> Arc<Events> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::Extension;
+    use strowger_model::ids::Extension;
 
     use super::*;
     use crate::view::{Presence, Update};

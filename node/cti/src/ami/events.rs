@@ -1,6 +1,6 @@
 //! Serialised events, shared by the sessions of an audience.
 
-use strowger_core::ids::CallId;
+use strowger_model::ids::CallId;
 
 use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use strowger_api::ops;
-use strowger_core::ids::Extension;
-use strowger_core::pbx::registration::Binding;
+use strowger_model::ids::Extension;
+use strowger_model::pbx::registration::Binding;
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::security::access_scope::ScopedResource;
 

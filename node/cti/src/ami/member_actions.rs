@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strowger_api::Action;
-use strowger_core::ids::QueueName;
+use strowger_model::ids::QueueName;
 use strowger_service::crm::customers::tenant_and_site;
 
 use super::Manager;

@@ -1,7 +1,7 @@
 //! Member actions during an upgrade. Feature level 2 has no per-queue state, so they affect all of an agent's queues.
 
 use strowger_api::{Action, NewLoan};
-use strowger_core::ids::QueueName;
+use strowger_model::ids::QueueName;
 use strowger_service::crm::customers::tenant_and_site;
 
 use super::Manager;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use strowger_core::acd::agent::AgentState;
-use strowger_core::acd::membership::MemberLabels;
-use strowger_core::ids::QueueName;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::AgentState;
+use strowger_model::acd::membership::MemberLabels;
+use strowger_model::ids::QueueName;
+use strowger_model::time::TimeMs;
 
 use super::channel::endpoint_in;
 use super::events::Events;

@@ -7,9 +7,9 @@ mod spy;
 use std::time::Duration;
 
 use strowger_api::Action;
-use strowger_core::call::{DesiredLegState, LegRole};
-use strowger_core::ids::Extension;
-use strowger_core::limits::EXTENSION_RING_MS;
+use strowger_model::call::{DesiredLegState, LegRole};
+use strowger_model::ids::Extension;
+use strowger_model::limits::EXTENSION_RING_MS;
 use strowger_platform::fault::code;
 use tokio::time::Instant;
 

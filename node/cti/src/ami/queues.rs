@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use strowger_api as api;
 use strowger_api::{Action, ops};
-use strowger_core::ids::QueueName;
-use strowger_core::statistics::tally::{QueueTotals, StatsRow, Subject};
+use strowger_model::ids::QueueName;
+use strowger_model::statistics::tally::{QueueTotals, StatsRow, Subject};
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::view;
 use strowger_statistics::StatsGrouping;

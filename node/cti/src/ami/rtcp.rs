@@ -1,7 +1,7 @@
 //! RTCPSent and RTCPReceived.
 
-use strowger_core::call::Codec;
-use strowger_core::call::quality::RtcpReport;
+use strowger_model::call::Codec;
+use strowger_model::call::quality::RtcpReport;
 
 use super::channel::{Channel, find};
 use super::events::Events;

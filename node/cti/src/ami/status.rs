@@ -1,8 +1,8 @@
 //! Actions that read channels: Status, CoreShowChannels and Getvar.
 
 use strowger_api::ops;
-use strowger_core::call::Codec;
-use strowger_core::time::TimeMs;
+use strowger_model::call::Codec;
+use strowger_model::time::TimeMs;
 
 use super::Manager;
 use super::call_actions::{all, named};
@@ -27,7 +27,7 @@ impl Manager {
             .flat_map(|names| names.split(','))
             .map(str::trim)
             .collect();
-        if names.len() > strowger_core::limits::CALL_VARIABLES {
+        if names.len() > strowger_model::limits::CALL_VARIABLES {
             return Err("Too many variables".into());
         }
         response.start_list("Channel status will follow");

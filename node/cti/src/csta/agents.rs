@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strowger_api::{Action, ops};
-use strowger_core::acd::agent::AgentState;
+use strowger_model::acd::agent::AgentState;
 
 use super::events::{Event, Kind};
 use super::failure::{Failure, Response, reject_unsupported, required};

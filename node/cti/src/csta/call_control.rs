@@ -1,9 +1,9 @@
 //! The call control services. Each is one command of the REST API.
 
 use strowger_api::{Action, LegAction};
-use strowger_core::call::data::Variables;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::call::data::Variables;
 use strowger_supervisor::task;
 
 use super::failure::{Failure, Response, reject_unsupported, required};

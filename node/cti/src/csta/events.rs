@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::{Cause, DesiredLegState, Disposition};
-use strowger_core::pbx::transfer::TransferProgress;
+use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::pbx::transfer::TransferProgress;
 
 use super::model::{
     Call, Connection, State, connection_id, has_transferred, number_or_unknown, private_data,

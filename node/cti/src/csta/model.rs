@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::{CallRow, Cause, DesiredLegState};
-use strowger_core::ids::LegId;
-use strowger_core::named_enum;
-use strowger_core::pbx::transfer::TransferProgress;
+use strowger_model::call::{CallRow, Cause, DesiredLegState};
+use strowger_model::ids::LegId;
+use strowger_model::named_enum;
+use strowger_model::pbx::transfer::TransferProgress;
 
 use super::xml::Element;
 use crate::limits::CSTA_CALL_DATA_BYTES;

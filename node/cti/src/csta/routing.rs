@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use strowger_api::Action;
-use strowger_core::ids::CallId;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::CallId;
+use strowger_model::time::TimeMs;
 use strowger_service::security::permissions::{self, Permissions};
 
 use super::failure::{Failure, Response, reject_unsupported, required};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use strowger_api::ops;
-use strowger_core::ids::{CallId, QueueName};
-use strowger_core::site::Target;
+use strowger_model::ids::{CallId, QueueName};
+use strowger_model::site::Target;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::ScopedResource;
 

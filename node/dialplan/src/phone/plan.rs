@@ -1,6 +1,6 @@
 //! The numbering plan of a country code: possible lengths, allocated ranges and premium rates.
 
-use strowger_core::number::E164;
+use strowger_model::number::E164;
 
 use super::metadata::PLANS;
 

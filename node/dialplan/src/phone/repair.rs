@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use strowger_core::number::E164;
-use strowger_core::site::Numbering;
+use strowger_model::number::E164;
+use strowger_model::site::Numbering;
 
 use super::{EXTENSION_DIGITS_MAX, digits_of, is_plausible, is_possible, plan, validate};
 

@@ -2,15 +2,15 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::acd::agent::AgentActivity;
-use strowger_core::acd::monitoring::MonitorMode;
-use strowger_core::call::CallRow;
-use strowger_core::ids::{
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::acd::monitoring::MonitorMode;
+use strowger_model::call::CallRow;
+use strowger_model::command::{Action, Command};
+use strowger_model::ids::{
     AgentId, CallId, CustomerId, Extension, HoursName, LegId, NodeId, TrunkName,
 };
-use strowger_core::pbx::follow_me::FollowMeChange;
-use strowger_core::state::command::{Action, Command};
-use strowger_core::time::TimeMs;
+use strowger_model::pbx::follow_me::FollowMeChange;
+use strowger_model::time::TimeMs;
 use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;

@@ -722,7 +722,7 @@ mod tests {
     async fn idle_connections_of_one_token_keep_nobody_out() {
         let prove = |Extension(proven): Extension<ConnectionAuth>| async move {
             proven.mark_authenticated(ConnectionAuth::KEPT);
-            proven.set_token(Some(strowger_core::ids::TokenId(1)));
+            proven.set_token(Some(strowger_model::ids::TokenId(1)));
         };
         let bounds = Bounds {
             connections: 4,

@@ -49,7 +49,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strowger_cluster::beat;
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum;

@@ -121,7 +121,7 @@ fn content(content: Content, components: &mut Components) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::security::access::Role;
+    use strowger_model::security::access::Role;
 
     use super::*;
     use crate::api::pages;

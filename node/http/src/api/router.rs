@@ -7,7 +7,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::middleware;
 use axum::routing::get;
 use strowger_api::ops::{self, Access, Class};
-use strowger_core::limits::BODY_BYTES;
+use strowger_model::limits::BODY_BYTES;
 use strowger_service::{NodeContext, error};
 
 use super::binding::Route;

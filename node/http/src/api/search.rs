@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use strowger_api::ops::FullTextQuery;
 use strowger_api::{SearchKind, SearchPage};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_service::crm::customers::{non_blank, page_limit};
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Reader, SearchCursor, SearchRequest};

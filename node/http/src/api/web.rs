@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use strowger_core::ids::NodeId;
-use strowger_core::site::Web;
+use strowger_model::ids::NodeId;
+use strowger_model::site::Web;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::certificate::Certificate;
 use strowger_platform::fault::code;

@@ -1,11 +1,11 @@
 //! Metrics of digital channels, per queue and per account.
 
 use strowger_api::CallStats;
-use strowger_core::conversation::{AccountRow, Medium};
-use strowger_core::ids::TenantId;
-use strowger_core::state::State;
-use strowger_core::statistics::tally::Subject;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::{AccountRow, Medium};
+use strowger_model::ids::TenantId;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 
 use super::{head, line};

@@ -1,8 +1,8 @@
 //! Metrics of job queues.
 
-use strowger_core::operations::job::{JobKind, QueueId};
-use strowger_core::state::State;
+use strowger_model::operations::job::{JobKind, QueueId};
 use strowger_service::view::operations::jobs::dead_letter_counts;
+use strowger_state::State;
 
 use super::{head, line};
 

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{Cluster, Liveness, Role};
-use strowger_core::ids::BlobId;
-use strowger_core::ports::NodeNumber;
-use strowger_core::state::SharedState;
+use strowger_model::ids::BlobId;
+use strowger_model::ports::NodeNumber;
+use strowger_state::SharedState;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 

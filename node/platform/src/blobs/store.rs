@@ -4,7 +4,7 @@ use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use strowger_core::ids::BlobId;
+use strowger_model::ids::BlobId;
 use strowger_supervisor::task;
 
 use crate::limits;

@@ -16,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use strowger_core::cluster::zone;
+use strowger_model::cluster::zone;
 
 use crate::fault::{OperatorError, code};
 use crate::http_client::oauth::OAuth;

@@ -4,10 +4,10 @@ use std::sync::{Arc, mpsc};
 
 use strowger_actors::command_client::CommandClient;
 use strowger_cluster::Cluster;
-use strowger_core::ids::{Extension, LookUpName, TenantId};
-use strowger_core::site::{CredentialSpec, Site};
-use strowger_core::state::SharedState;
-use strowger_core::state::command::Command;
+use strowger_model::command::Command;
+use strowger_model::ids::{Extension, LookUpName, TenantId};
+use strowger_model::site::{CredentialSpec, Site};
+use strowger_state::SharedState;
 use strowger_supervisor::task;
 use ureq::http::Response;
 use url::Url;

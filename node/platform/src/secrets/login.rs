@@ -1,10 +1,10 @@
 //! The secrets of logins: TOTP keys, AMI secrets, and the cookie of a pending single sign-on.
 
 use md5::{Digest, Md5};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::access::TokenRow;
-use strowger_core::security::user::UserRow;
-use strowger_core::state::engine::store::secret_key;
+use strowger_model::keys::secret_key;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::access::TokenRow;
+use strowger_model::security::user::UserRow;
 use subtle::ConstantTimeEq;
 
 use super::{Vault, open_with, seal_with};

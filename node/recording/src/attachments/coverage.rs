@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_cluster::Liveness;
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::encoding;
-use strowger_core::ids::{AttachmentId, NodeId};
-use strowger_core::ports::{NodeNumber, Table};
-use strowger_core::scan::scan_all;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding;
+use strowger_model::ids::{AttachmentId, NodeId};
+use strowger_model::ports::{NodeNumber, Table};
+use strowger_model::scan::scan_all;
 use tokio::task::JoinSet;
 
 use super::{AttachmentRequest, Attachments};

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::Cluster;
-use strowger_core::conversation::{AttachmentFile, read};
-use strowger_core::ids::AttachmentId;
-use strowger_core::ports::Table;
+use strowger_model::conversation::{AttachmentFile, read};
+use strowger_model::ids::AttachmentId;
+use strowger_model::ports::Table;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_supervisor::blocking;
 

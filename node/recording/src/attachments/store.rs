@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 
 use parking_lot::Mutex;
-use strowger_core::cluster::host::DiskStatus;
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::ids::AttachmentId;
+use strowger_model::cluster::host::DiskStatus;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::ids::AttachmentId;
 use strowger_platform::disk::DiskSpace;
 use strowger_platform::durable;
 
@@ -102,7 +102,7 @@ impl AttachmentStore {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::BlobId;
+    use strowger_model::ids::BlobId;
 
     use super::*;
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::{Liveness, Member, RequestPriority, Role};
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::encoding;
-use strowger_core::ids::{AttachmentId, NodeId};
-use strowger_core::ports::NodeNumber;
-use strowger_core::state::SharedState;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding;
+use strowger_model::ids::{AttachmentId, NodeId};
+use strowger_model::ports::NodeNumber;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::ATTACHMENTS;
 use strowger_platform::runtime::at_low_priority;
+use strowger_state::SharedState;
 use strowger_supervisor::blocking;
 use tokio::task::JoinSet;
 
@@ -177,7 +177,7 @@ impl Attachments {
     ) -> Result<Option<Vec<u8>>, String> {
         let size = file
             .bytes
-            .min(strowger_core::limits::ATTACHMENT_BYTES as u64) as usize;
+            .min(strowger_model::limits::ATTACHMENT_BYTES as u64) as usize;
         let mut content = Vec::with_capacity(size);
         while content.len() < size {
             if !content.is_empty() && !pause.is_zero() {

@@ -1,12 +1,12 @@
 //! Stores a new attachment, for every channel.
 
 use axum::body::Bytes;
-use strowger_core::conversation::{Attachment, ConversationChange as Change};
-use strowger_core::ids::{AttachmentId, BlobId, InteractionId};
-use strowger_core::limits::UPLOAD_BYTES;
-use strowger_core::state::SharedState;
+use strowger_model::conversation::{Attachment, ConversationChange as Change};
+use strowger_model::ids::{AttachmentId, BlobId, InteractionId};
+use strowger_model::limits::UPLOAD_BYTES;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::runtime::at_low_priority;
+use strowger_state::SharedState;
 
 use super::{Attachments, not_stored};
 

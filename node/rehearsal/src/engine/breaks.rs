@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::acd::agent::AgentState;
-use strowger_core::ids::AgentId;
-use strowger_core::state::command::Action;
+use strowger_model::acd::agent::AgentState;
+use strowger_model::command::Action;
+use strowger_model::ids::AgentId;
 
 use super::{Engine, Event};
 use crate::time::MINUTE;

@@ -2,17 +2,16 @@
 
 use std::collections::VecDeque;
 
-use strowger_core::call::{Cause, DesiredLegState, LegRole};
-use strowger_core::ids::{CallId, CampaignName, LegId};
-use strowger_core::limits::TASKS_PER_COMMAND;
-use strowger_core::outbound::task::NewTask;
-use strowger_core::site::{CampaignSpec, DiallingMode};
-use strowger_core::state::TenantKey;
-use strowger_core::state::command::{
+use strowger_model::call::{Cause, DesiredLegState, LegRole};
+use strowger_model::command::{
     Command, CrmChange, Observation, Rejection, Reply, TaskBatch, TaskChange,
 };
-use strowger_core::statistics::tally::{StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{CallId, CampaignName, LegId, TenantKey};
+use strowger_model::limits::TASKS_PER_COMMAND;
+use strowger_model::outbound::task::NewTask;
+use strowger_model::site::{CampaignSpec, DiallingMode};
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::time::TimeMs;
 
 use super::{Engine, Event};
 use crate::time::MINUTE;

@@ -1,11 +1,11 @@
 //! Modelled chat visitors. Routing, capacity and blending with calls are the state machine's.
 
-use strowger_core::conversation::{
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{
     ConversationAction, ConversationChange, ConversationParty, ConversationPhase, InboundMessage,
     Medium, MessageContent,
 };
-use strowger_core::ids::{AccountId, InteractionId};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::ids::{AccountId, InteractionId};
 
 use super::{Engine, Event};
 use crate::time::MINUTE;

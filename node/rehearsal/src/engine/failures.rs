@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::CallRow;
-use strowger_core::ids::{CallId, NodeId, TrunkName};
-use strowger_core::state::command::Command;
-use strowger_core::state::{FEATURE_LEVEL, State};
+use strowger_model::call::CallRow;
+use strowger_model::command::Command;
+use strowger_model::ids::{CallId, NodeId, TrunkName};
+use strowger_model::ports::FEATURE_LEVEL;
+use strowger_state::State;
 
 use super::{Engine, Outcome, totals};
 use crate::failure::Component;

@@ -1,12 +1,12 @@
 //! The modelled callers and phones: what they do when the state machine changes their call.
 
-use strowger_core::call::{
+use strowger_model::call::{
     CallRow, Cause, Codec, DesiredLegState, LegRole, LegRow, ObservedLegState,
 };
-use strowger_core::call_state::CallState;
-use strowger_core::ids::{CallId, LegId, QueueName};
-use strowger_core::ivr::flow::{ExpectedInput, MenuAnswer};
-use strowger_core::state::command::{Action, Observation};
+use strowger_model::call_state::CallState;
+use strowger_model::command::{Action, Observation};
+use strowger_model::ids::{CallId, LegId, QueueName};
+use strowger_model::ivr::flow::{ExpectedInput, MenuAnswer};
 
 use super::{Agenda, Engine, Event};
 use crate::RehearseOptions;

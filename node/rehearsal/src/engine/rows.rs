@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ports::{Row, Rows, RowsRead, Table};
+use strowger_model::ports::{Row, Rows, RowsRead, Table};
 
 #[derive(Default)]
 pub struct MemoryRows(BTreeMap<Table, BTreeMap<Vec<u8>, Vec<u8>>>);

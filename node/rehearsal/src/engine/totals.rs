@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Cause, Disposition};
-use strowger_core::ids::{CampaignName, QueueName};
-use strowger_core::state::State;
-use strowger_core::statistics::rules::count::uncounted_time;
-use strowger_core::statistics::tally::{StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Cause, Disposition};
+use strowger_model::ids::{CampaignName, QueueName};
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+use strowger_state::statistics::count::uncounted_time;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {

@@ -1,7 +1,7 @@
 //! The report's schedule adherence table.
 
-use strowger_core::statistics::tally::permille;
 use strowger_document::{Cell, Section, Table};
+use strowger_model::statistics::tally::permille;
 use strowger_service::acd::planning::Planner;
 
 use super::Report;

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::TrunkName;
-use strowger_core::statistics::tally::{StatsCounters, permille};
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table};
+use strowger_model::ids::TrunkName;
+use strowger_model::statistics::tally::{StatsCounters, permille};
 use strowger_service::view::crm::product_title;
 use strowger_site::limit::format_amount;
 

@@ -1,9 +1,9 @@
 //! The report's outbound view: dial results, contact rate by hour, conversion and list penetration.
 
-use strowger_core::ids::CampaignName;
-use strowger_core::outbound::dial_result::DialResult;
-use strowger_core::statistics::tally::permille;
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
+use strowger_model::ids::CampaignName;
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::statistics::tally::permille;
 use strowger_statistics::StatsGrouping;
 
 use super::Report;

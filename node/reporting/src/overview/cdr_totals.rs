@@ -9,14 +9,14 @@ use std::ops::{ControlFlow, Range};
 
 use strowger_analytics::digest::{self, CallDigest};
 use strowger_analytics::query::RowFilter;
-use strowger_core::call::cdr::read_cdr;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{CallId, CustomerId, QueueName};
-use strowger_core::ports::RowsRead;
-use strowger_core::statistics::statement::BillingTerms;
-use strowger_core::statistics::tally::StatsCounters;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{CallId, CustomerId, QueueName};
+use strowger_model::ports::RowsRead;
+use strowger_model::statistics::statement::BillingTerms;
+use strowger_model::statistics::tally::StatsCounters;
+use strowger_model::time::TimeMs;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order, facets};
 use strowger_service::clients::billing::terms;
 use strowger_statistics::{StatsInterval, period_bounds};
@@ -134,7 +134,7 @@ impl<'r> Pass<'r> {
     /// Outcomes count when a call ends, which may be the day after it started.
     fn starts(&self) -> Range<TimeMs> {
         let (from, to) = self.report.request.period;
-        from.before(strowger_core::limits::DAY_MS)..to
+        from.before(strowger_model::limits::DAY_MS)..to
     }
 
     fn read_copy(mut self) -> Result<Self, Box<dyn Error>> {

@@ -1,9 +1,9 @@
 //! The report's tables of digital channels, by queue and by agent.
 
 use strowger_api::CallStats;
-use strowger_core::conversation::Medium;
-use strowger_core::ids::QueueName;
 use strowger_document::{Cell, Section, Table};
+use strowger_model::conversation::Medium;
+use strowger_model::ids::QueueName;
 use strowger_statistics::StatsGrouping;
 use strowger_statistics::channels::owner;
 

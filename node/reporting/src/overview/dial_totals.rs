@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::{AgentId, CampaignName};
-use strowger_core::outbound::dial_result::DialResult;
-use strowger_core::outbound::task::read_task;
-use strowger_core::ports::RowsRead;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ids::{AgentId, CampaignName};
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::outbound::task::read_task;
+use strowger_model::ports::RowsRead;
 use strowger_statistics::format_time;
 
 use super::Report;

@@ -20,14 +20,14 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use strowger_api::{CallStats, ops};
-use strowger_core::clients::storage::read_storage;
-use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::ivr::speech::Language;
-use strowger_core::limits::{DAY_MS, SL_PERCENT};
-use strowger_core::security::tenure::Tenures;
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
+use strowger_model::clients::storage::read_storage;
+use strowger_model::ids::{ClientName, QueueName};
+use strowger_model::ivr::speech::Language;
+use strowger_model::limits::{DAY_MS, SL_PERCENT};
+use strowger_model::security::tenure::Tenures;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
@@ -85,7 +85,7 @@ pub async fn build(context: &Arc<NodeContext>, request: Request) -> Result<Docum
 }
 
 /// The origin of links in files, if the site has a public name.
-pub fn public_origin(state: &strowger_core::state::State) -> Option<String> {
+pub fn public_origin(state: &strowger_state::State) -> Option<String> {
     Some(state.first_site()?.site.web.as_ref()?.origin())
 }
 
@@ -236,7 +236,10 @@ impl<'c> Report<'c> {
     }
 
     fn has_agent(&self, id: &str) -> bool {
-        let spec = self.site.agents.get(&strowger_core::ids::AgentId::from(id));
+        let spec = self
+            .site
+            .agents
+            .get(&strowger_model::ids::AgentId::from(id));
         let spec =
             spec.filter(|spec| staffing::counts_for(&self.site, self.client().as_ref(), spec));
         self.is_whole_site() || spec.is_some_and(|spec| !spec.queues.is_disjoint(&self.queues))

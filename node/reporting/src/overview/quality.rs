@@ -1,8 +1,8 @@
 //! The report's quality scores, by queue, agent and criterion.
 
 use strowger_api::ops::ScoresBy;
-use strowger_core::quality::score::{ScoreRow, scores};
 use strowger_document::{Cell, Section, Table};
+use strowger_model::quality::score::{ScoreRow, scores};
 use strowger_statistics::format_time;
 use strowger_statistics::quality::totals_by_group;
 

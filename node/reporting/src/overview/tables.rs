@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use strowger_api::CallStats;
-use strowger_core::ids::{AgentId, QueueName};
 use strowger_document::{Cell, Section, Table};
+use strowger_model::ids::{AgentId, QueueName};
 use strowger_service::view::acd::agent_name;
 use strowger_statistics::StatsGrouping;
 

@@ -1,8 +1,8 @@
 //! The report's targets: the result of the period, and each breached day with its drivers.
 
-use strowger_core::targets::metric::{Driver, Metric};
-use strowger_core::targets::{Goal, TargetSpec};
 use strowger_document::{Cell, Section, Table};
+use strowger_model::targets::metric::{Driver, Metric};
+use strowger_model::targets::{Goal, TargetSpec};
 use strowger_statistics::targets::{TargetMeasurement, TargetMeter};
 
 use super::{Report, days};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api::CallStats;
-use strowger_core::ivr::speech::Language;
-use strowger_core::statistics::tally::permille;
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
+use strowger_model::ivr::speech::Language;
+use strowger_model::statistics::tally::permille;
 use strowger_statistics::{StatsGrouping, StatsInterval};
 
 use super::{Report, Span};

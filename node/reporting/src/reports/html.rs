@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strowger_core::site::ReportBy;
+use strowger_model::site::ReportBy;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::StatsInterval;

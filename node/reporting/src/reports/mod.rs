@@ -10,13 +10,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_core::ids::{AgentId, ReportName, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-use strowger_core::time::TimeMs;
 use strowger_delivery::report_columns;
 use strowger_delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use strowger_delivery::spreadsheet::Sheet;
+use strowger_model::ids::{AgentId, ReportName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::security::access_scope::AccessScope;
@@ -290,9 +290,9 @@ fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()>
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::ports::{self, Row};
-    use strowger_core::site::PrivacyLevel;
-    use strowger_core::state::encode_row;
+    use strowger_model::encoding::encode_row;
+    use strowger_model::ports::{self, Row};
+    use strowger_model::site::PrivacyLevel;
 
     use super::*;
 

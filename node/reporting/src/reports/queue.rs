@@ -7,23 +7,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::ids::{NodeId, ReportName, TenantId};
-use strowger_core::limits::DAY_MS;
-use strowger_core::operations::job::QueueId;
-use strowger_core::operations::progress::{ClusterJob, JobCursor};
-use strowger_core::site::{ReportEvery, ReportFormat, ReportOf};
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
-use strowger_core::time::TimeMs;
 use strowger_delivery::email::{EmailAttachment, OutboundEmail, SmtpSender, connect};
 use strowger_delivery::report_files::report_dir;
 use strowger_jobs::{
     Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
 };
+use strowger_model::command::Command;
+use strowger_model::ids::{NodeId, ReportName, TenantId};
+use strowger_model::limits::DAY_MS;
+use strowger_model::operations::job::QueueId;
+use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::site::{ReportEvery, ReportFormat, ReportOf};
+use strowger_model::time::TimeMs;
 use strowger_platform::config::MailConfig;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
+use strowger_state::State;
 use strowger_supervisor::task;
 
 use super::{Due, Ready, clear, content_type, export_table, html, place, saved, statement};
@@ -303,7 +303,7 @@ fn disk_failure(error: impl std::fmt::Display) -> Failure {
 #[cfg(test)]
 mod tests {
     use jiff::tz::TimeZone;
-    use strowger_core::site::ReportSpec;
+    use strowger_model::site::ReportSpec;
 
     use super::*;
 
@@ -340,7 +340,7 @@ mod tests {
         let (mut state, mut day) = (State::default(), day());
         let hold = &mut state.meta.restore_hold;
         hold.work
-            .insert(strowger_core::operations::restore_hold::HeldWork::Notifications);
+            .insert(strowger_model::operations::restore_hold::HeldWork::Notifications);
         hold.at = day.to;
         let next = day.clone().containing(day.to).expect("a day");
         assert!(is_held(&state, &day) && !is_held(&state, &next));

@@ -1,8 +1,8 @@
 //! The lines of a statement for each digital channel that was used.
 
 use strowger_api::StatementFigure;
-use strowger_core::ivr::speech::Language;
-use strowger_core::statistics::statement::Statement;
+use strowger_model::ivr::speech::Language;
+use strowger_model::statistics::statement::Statement;
 
 use crate::format::translator;
 

@@ -2,7 +2,7 @@
 //! costs.
 //!
 //! The sums come from the records of calls that ended in the month, by the prices that were in force when each
-//! ended. `strowger_core::statistics::statement` says how a record counts, for the sums as well as for the lists of calls
+//! ended. `strowger_model::statistics::statement` says how a record counts, for the sums as well as for the lists of calls
 //! behind them. A statement that is sent is kept first: another node that goes on after a death sends the same,
 //! and differences that come later can be told.
 
@@ -17,23 +17,24 @@ use std::path::Path;
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::clients::storage::read_storage;
-use strowger_core::ids::NodeId;
-use strowger_core::ivr::speech::Language;
-use strowger_core::named_enum;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::quality::score::scores;
-use strowger_core::security::tenure::Tenures;
-use strowger_core::site::{ReportFormat, Site};
-use strowger_core::state::command::Command;
-use strowger_core::state::{State, decode_row};
-use strowger_core::statistics::statement::{
+use strowger_model::clients::storage::read_storage;
+use strowger_model::command::Command;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::NodeId;
+use strowger_model::ivr::speech::Language;
+use strowger_model::named_enum;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::quality::score::scores;
+use strowger_model::security::tenure::Tenures;
+use strowger_model::site::{ReportFormat, Site};
+use strowger_model::statistics::statement::{
     BillingTerms, Statement, StatementBuilder, StatementRow, statement_key,
 };
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use strowger_service::clients::billing::{BillingMonth, StatementCalls};
+use strowger_state::State;
 use strowger_statistics::billing::ChannelBilling;
 use strowger_supervisor::task;
 use tokio::sync::Semaphore;

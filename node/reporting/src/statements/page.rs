@@ -5,7 +5,7 @@ use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error};
 use serde_json::json;
 use strowger_api::{Statement, StatementCharge};
-use strowger_core::ivr::speech::Language;
+use strowger_model::ivr::speech::Language;
 
 use super::shown::{format_time, format_value};
 use super::words::{LABELS, label, translate};

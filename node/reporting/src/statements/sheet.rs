@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::tz::TimeZone;
 use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 use strowger_api::{Statement, StatementCharge, StatementFigure};
-use strowger_core::ivr::speech::Language;
+use strowger_model::ivr::speech::Language;
 
 use super::page::PARTS;
 use super::shown::format_time;

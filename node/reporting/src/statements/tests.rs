@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::conversation::Medium;
-use strowger_core::ports::Row;
-use strowger_core::site::{PricedUnit, Site};
-use strowger_core::state::SiteRow;
-use strowger_core::state::engine::store::{encode_row, site_key};
-use strowger_core::statistics::statement::StatementFigure;
-use strowger_core::statistics::tally::{StatsCounters, Subject, interval_key};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::conversation::Medium;
+use strowger_model::encoding::encode_row;
+use strowger_model::keys::site_key;
+use strowger_model::ports::Row;
+use strowger_model::site::row::SiteRow;
+use strowger_model::site::{PricedUnit, Site};
+use strowger_model::statistics::statement::StatementFigure;
+use strowger_model::statistics::tally::{StatsCounters, Subject, interval_key};
 
 use super::*;
 

@@ -3,11 +3,11 @@
 use LineValue::{Calls, Ms, Share};
 use StatementFigure as Figure;
 use strowger_api::MEANINGS;
-use strowger_core::conversation::Medium;
-use strowger_core::ivr::speech::Language;
-use strowger_core::site::{PricedUnit, SlaSpec};
-use strowger_core::statistics::statement::{Statement, StatementFigure};
-use strowger_core::statistics::tally::Formula;
+use strowger_model::conversation::Medium;
+use strowger_model::ivr::speech::Language;
+use strowger_model::site::{PricedUnit, SlaSpec};
+use strowger_model::statistics::statement::{Statement, StatementFigure};
+use strowger_model::statistics::tally::Formula;
 
 use crate::format::channel;
 

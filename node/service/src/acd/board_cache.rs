@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::Bytes;
 use smart_default::SmartDefault;
 use strowger_api as api;
-use strowger_core::security::access::Role;
+use strowger_model::security::access::Role;
 
 use super::live::LiveCache;
 use super::planning::NextHour;

@@ -11,10 +11,10 @@ use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use smart_default::SmartDefault;
 use strowger_api as api;
-use strowger_core::ids::{AgentId, CallId};
-use strowger_core::site::Site;
-use strowger_core::state::engine::journal::Journal;
-use strowger_core::state::{State, TenantKey};
+use strowger_model::ids::{AgentId, CallId, TenantKey};
+use strowger_model::site::Site;
+use strowger_state::State;
+use strowger_state::journal::Journal;
 use tokio::time::Instant;
 
 use super::board_cache::BoardCacheKey;

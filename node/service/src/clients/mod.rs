@@ -7,12 +7,12 @@ pub mod billing;
 
 use std::collections::BTreeSet;
 
-use strowger_core::acd::agent::{AgentActivity, AgentRow};
-use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::security::access::{Author, TokenSpec};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::ids::{ClientName, QueueName};
+use strowger_model::security::access::{Author, TokenSpec};
+use strowger_model::security::tenure::NameKind;
+use strowger_model::site::Site;
+use strowger_state::State;
 
 use crate::NodeContext;
 use crate::error::ApiError;

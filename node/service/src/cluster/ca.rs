@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::code;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use strowger_cluster::{Member, Unavailable, beat};
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 
 use crate::error::ApiError;
 use crate::view::cluster::NodeReachability;

@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::scrub::Scrub;
-use strowger_core::ids::RecordingId;
-use strowger_core::ports::Table;
-use strowger_core::state::engine::store::is_readable;
+use strowger_model::ids::RecordingId;
+use strowger_model::ports::Table;
 use strowger_platform::durable;
 use strowger_platform::fault::code;
 use strowger_recording::scrub::{throttle, verify};
 use strowger_recording::writer::Recordings;
+use strowger_state::store::is_readable;
 use strowger_supervisor::blocking;
 use tokio::time::sleep;
 

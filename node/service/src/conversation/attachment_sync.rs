@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::wake::WakeReader;
-use strowger_core::conversation::AttachmentFile;
-use strowger_core::ids::{AttachmentId, NodeId};
-use strowger_core::ports::Table;
-use strowger_core::state::Wake;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::ids::{AttachmentId, NodeId};
+use strowger_model::ports::Table;
 use strowger_platform::fault::code;
 use strowger_recording::limits::SCRUB_PAUSE;
+use strowger_state::Wake;
 use strowger_supervisor::blocking;
 use tokio::time::{Instant, timeout_at};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::ids::InteractionId;
+use strowger_model::ids::InteractionId;
 use strowger_platform::descriptors;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::{Buckets, source_of};

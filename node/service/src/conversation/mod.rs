@@ -13,13 +13,13 @@ mod push;
 use std::time::Duration;
 
 use axum::body::Bytes;
-use strowger_core::conversation::{
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{
     AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
     ConversationRow, InboundMessage, MailImport, Message, MessageId, OutboundMessage, SendResult,
     read,
 };
-use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::ids::{AccountId, AgentId, AttachmentId, InteractionId};
 use strowger_platform::fault::code;
 use strowger_recording::attachments::Upload;
 use tokio::time::timeout;

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use strowger_core::conversation::{ConversationRow, Medium, MessageContent, participants};
-use strowger_core::crm::participant::address_spans;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::PrivacyLevel;
+use strowger_model::conversation::{ConversationRow, Medium, MessageContent, participants};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::PrivacyLevel;
 use strowger_platform::masking::HIDDEN;
+use strowger_state::crm::participant::address_spans;
 
 /// The addresses and display names to hide.
 #[derive(Debug, Default)]

@@ -9,10 +9,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use strowger_cluster::beat;
-use strowger_core::conversation::{Participant, WakeTopic};
-use strowger_core::encoding;
-use strowger_core::ids::InteractionId;
-use strowger_core::state::State;
+use strowger_model::conversation::{Participant, WakeTopic};
+use strowger_model::encoding;
+use strowger_model::ids::InteractionId;
+use strowger_state::State;
 use tokio::time::{Instant, sleep_until};
 
 use crate::NodeContext;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::beat;
-use strowger_core::conversation::{ConversationChange, Participant};
-use strowger_core::ids::AgentId;
-use strowger_core::limits::CONVERSATION_BATCH;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{ConversationChange, Participant};
+use strowger_model::ids::AgentId;
+use strowger_model::limits::CONVERSATION_BATCH;
 use tokio::time::{Instant, sleep_until};
 
 use super::presence::{INTERVAL, Presence, live_nodes};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeReader;
-use strowger_core::conversation::WakeTopic;
-use strowger_core::state::Wake;
+use strowger_model::conversation::WakeTopic;
+use strowger_state::Wake;
 use tokio::sync::watch;
 
 /// The subscriptions of this node. Cheap to clone.

@@ -1,15 +1,15 @@
 //! The filters of the customer list. The most selective one picks an index, and the others narrow its result.
 
 use strowger_analytics::search::{Field, Query, SearchIndex};
-use strowger_core::crm::ownership::own_emails;
-use strowger_core::crm::rules::customers::customers_by_number;
-use strowger_core::crm::segmentation::customers_in;
-use strowger_core::crm::{Customer, keys};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::number::E164;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::state::decode_row;
+use strowger_model::crm::customer::customers_by_number;
+use strowger_model::crm::ownership::own_emails;
+use strowger_model::crm::segmentation::customers_in;
+use strowger_model::crm::{Customer, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::number::E164;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
 
 use super::name_search::by_name;
 use super::word_search::fits;

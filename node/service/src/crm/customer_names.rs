@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{CallId, CustomerId, Extension, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{CallId, CustomerId, Extension, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 
 use crate::NodeContext;
@@ -191,7 +191,7 @@ pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Re
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::ExtensionSpec;
+    use strowger_model::site::ExtensionSpec;
 
     use super::*;
 

@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::crm::field::{self, Decimal};
-use strowger_core::crm::{FieldSpec, FieldType};
-use strowger_core::site::Site;
 use strowger_dialplan::{numbering, phone};
+use strowger_model::crm::field::{self, Decimal};
+use strowger_model::crm::{FieldSpec, FieldType};
+use strowger_model::site::Site;
 use strowger_table::{CellFormat, Locale, cell};
 
 /// Letters of a wrong value that are told.
@@ -75,7 +75,7 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
             format!("{user}@{domain}")
         }),
         FieldType::Link(_) => {
-            let fits = text.len() <= strowger_core::limits::CUSTOMER_ID_BYTES;
+            let fits = text.len() <= strowger_model::limits::CUSTOMER_ID_BYTES;
             Some(text.to_owned()).filter(|_| fits && !text.contains(char::is_control))
         }
     };

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, keys};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::ports::{RowsRead, Table};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::{Customer, keys};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::{RowsRead, Table};
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::canonical_combining_class;
 
@@ -163,8 +163,8 @@ pub(crate) fn fold(letter: char) -> Vec<char> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::state::engine::store::encode_row;
     use strowger_kit::rows::MemRows;
+    use strowger_model::encoding::encode_row;
 
     use super::*;
 

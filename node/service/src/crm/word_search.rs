@@ -3,9 +3,9 @@
 //! The index has names as they are written, from each of their words on. So it is asked for each spelling of one word, and
 //! the other words are compared with the names found.
 
-use strowger_core::crm::Customer;
-use strowger_core::ids::TenantId;
-use strowger_core::ports::RowsRead;
+use strowger_model::crm::Customer;
+use strowger_model::ids::TenantId;
+use strowger_model::ports::RowsRead;
 
 use crate::crm::name_search::{by_name, to_nfc};
 use crate::limits;

@@ -3,8 +3,8 @@
 //! The exchange knows the area codes of the large cities of China and Germany; a site adds its own. Codes
 //! of a region belong to its largest city.
 
-use strowger_core::number::E164;
-use strowger_core::site::DesktopSpec;
+use strowger_model::number::E164;
+use strowger_model::site::DesktopSpec;
 
 /// The city of a number, in the language of its country; `None` if the area code is unknown.
 pub fn city_of(site: &DesktopSpec, number: E164) -> Option<String> {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::call::{CallRow, LegRow};
-use strowger_core::ids::{AgentId, Extension};
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::call::{CallRow, LegRow};
+use strowger_model::ids::{AgentId, Extension};
+use strowger_model::site::Site;
+use strowger_state::State;
 
 use crate::view::acd::agent_name;
 use crate::view::desktop::party_label;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use strowger_api::{DeskDestination, DeskDirectory};
-use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
-use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
-use strowger_core::pbx::rules::presence::ExtensionState;
-use strowger_core::site::{NumberSpec, Script, Site, Target};
-use strowger_core::state::State;
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::ids::{AgentId, ClientName, Extension, QueueName};
+use strowger_model::site::{NumberSpec, Script, Site, Target};
+use strowger_state::State;
+use strowger_state::pbx::presence::ExtensionState;
 use unicode_normalization::char::is_combining_mark;
 
 use crate::crm::name_search::fold;

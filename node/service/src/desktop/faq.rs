@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
-use strowger_core::site::FaqEntry;
+use strowger_model::site::FaqEntry;
 
 /// Parts of a question that are looked for; further ones are left out, so that a long text costs no more.
 const PARTS_MAX: usize = 32;

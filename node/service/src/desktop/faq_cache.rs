@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::blobs::BlobStore;
 
 use super::faq::FaqIndex;

@@ -2,14 +2,14 @@
 
 use strowger_analytics::search::{Field, Query, SearchIndex};
 use strowger_api::{DeskHistory, DeskPastCall};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{LegRole, LegRow};
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{AgentId, Extension};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{LegRole, LegRow};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{AgentId, Extension};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
 
 use crate::call::cdr_search::{CdrScan, CdrSearchFilter, Order};
 use crate::limits;

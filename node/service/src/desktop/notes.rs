@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::CallId;
-use strowger_core::limits::NOTE_BYTES;
-use strowger_core::state::command::Command;
+use strowger_model::command::Command;
+use strowger_model::ids::CallId;
+use strowger_model::limits::NOTE_BYTES;
 use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, sleep_until};
 

@@ -7,11 +7,11 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use strowger_core::conversation::ConversationChange;
-use strowger_core::encoding::encode;
-use strowger_core::encoding::names::visit_names;
-use strowger_core::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedStep};
-use strowger_core::state::command::{Action, Command, CrmChange, ImportBatch, Reply, TaskChange};
+use strowger_model::command::{Action, Command, CrmChange, ImportBatch, Reply, TaskChange};
+use strowger_model::conversation::ConversationChange;
+use strowger_model::encoding::encode;
+use strowger_model::encoding::names::visit_names;
+use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedStep};
 
 use super::RequestKey;
 

@@ -5,8 +5,8 @@ use axum::http::request::Parts;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use strowger_core::limits::{BODY_BYTES, IDEMPOTENCY_PAYLOAD_BYTES};
-use strowger_core::operations::idempotency::SealedPayload;
+use strowger_model::limits::{BODY_BYTES, IDEMPOTENCY_PAYLOAD_BYTES};
+use strowger_model::operations::idempotency::SealedPayload;
 use strowger_platform::secrets::SealKey;
 
 /// An idempotency key, bound to a token.

@@ -16,10 +16,10 @@ use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
-use strowger_core::limits::IDEMPOTENCY_MS;
-use strowger_core::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse};
-use strowger_core::security::access::Author;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::limits::IDEMPOTENCY_MS;
+use strowger_model::operations::idempotency::{IdempotencyRow, KeyedRequest, KeyedResponse};
+use strowger_model::security::access::Author;
 use strowger_platform::fault::{OperatorError, code};
 use tokio::time::{Instant, sleep};
 

@@ -7,8 +7,8 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use strowger_core::operations::idempotency::IdempotencyRow;
-use strowger_core::state::command::{Reply, TaskReply};
+use strowger_model::command::{Reply, TaskReply};
+use strowger_model::operations::idempotency::IdempotencyRow;
 use strowger_platform::fault::code;
 use strowger_platform::masking::MaskExempt;
 

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use strowger_core::ids::NodeId;
-use strowger_core::limits::CONDITIONS_MAX;
-use strowger_core::operations::condition::NodeAlarm;
-use strowger_core::state::command::Command;
-use strowger_core::time::TimeMs;
+use strowger_model::command::Command;
+use strowger_model::ids::NodeId;
+use strowger_model::limits::CONDITIONS_MAX;
+use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use tokio::sync::watch;
 use tokio::time::Instant;

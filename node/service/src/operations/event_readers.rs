@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::operations::event::EventRow;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::decode_row;
+use strowger_model::encoding::decode_row;
+use strowger_model::operations::event::EventRow;
+use strowger_model::ports::{RowsRead, Table};
 use strowger_platform::limits::EVENTS_PER_READ;
 
 /// The readers that are connected, by the name of their token.
@@ -77,8 +77,8 @@ impl EventTail {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::operations::event::event_key;
     use strowger_kit::rows::MemRows;
+    use strowger_model::operations::event::event_key;
 
     use super::*;
 

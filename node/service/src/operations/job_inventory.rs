@@ -3,26 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::conversation::{MessageId, MessageStatus, read};
-use strowger_core::crm::{WriteBack, keys};
-use strowger_core::ids::{AccountId, NodeId};
-use strowger_core::limits::DAY_MS;
-use strowger_core::operations::dead_letter::Delivery;
-use strowger_core::operations::event::{EventRow, event_key, event_position};
-use strowger_core::operations::job::{
+use strowger_model::conversation::{MessageId, MessageStatus, read};
+use strowger_model::crm::{WriteBack, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AccountId, NodeId};
+use strowger_model::limits::DAY_MS;
+use strowger_model::operations::dead_letter::Delivery;
+use strowger_model::operations::event::{EventRow, event_key, event_position};
+use strowger_model::operations::job::{
     DELETIONS_TARGET, Job, JobKind, JobRow, JobState, JobStatus, MAIL_TARGET, QueueId,
 };
-use strowger_core::operations::progress::ClusterJob;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::recording::RecordingRow;
-use strowger_core::scan::scan_all;
-use strowger_core::site::{ReportEvery, Site};
-use strowger_core::state::decode_row;
-use strowger_core::tables::Context;
-use strowger_core::tables::calls::RECORDING;
-use strowger_core::tables::operations::EVENT;
-use strowger_core::time::TimeMs;
-use strowger_core::transcript::queue_prefix;
+use strowger_model::operations::progress::ClusterJob;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::scan::scan_all;
+use strowger_model::site::{ReportEvery, Site};
+use strowger_model::time::TimeMs;
+use strowger_model::transcript::queue_prefix;
+use strowger_state::tables::Context;
+use strowger_state::tables::calls::RECORDING;
+use strowger_state::tables::operations::EVENT;
 
 use crate::NodeContext;
 use crate::call::cdr_search;

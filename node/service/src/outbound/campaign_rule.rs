@@ -2,19 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use strowger_core::conversation::Medium;
-use strowger_core::crm::facts::{CustomerFacts, RequiredFacts};
-use strowger_core::crm::formula::{ExplanationLine, Formula};
-use strowger_core::crm::{Customer, keys};
-use strowger_core::ids::{CampaignName, ClientName, CustomerId};
-use strowger_core::limits::TASKS_OF_ONE;
-use strowger_core::outbound::recipient::{address_key, campaign_email};
-use strowger_core::outbound::rules::call_list::is_recently_listed;
-use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_by_index};
-use strowger_core::ports::{FEATURE_LEVEL, RowsRead, Table};
-use strowger_core::site::{CampaignSpec, Site};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::Medium;
+use strowger_model::crm::facts::{CustomerFacts, RequiredFacts};
+use strowger_model::crm::formula::{ExplanationLine, Formula};
+use strowger_model::crm::{Customer, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CampaignName, ClientName, CustomerId};
+use strowger_model::limits::TASKS_OF_ONE;
+use strowger_model::outbound::recipient::{address_key, campaign_email};
+use strowger_model::outbound::task::{is_do_not_call, keys as task_keys, tasks_by_index};
+use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
+use strowger_model::site::{CampaignSpec, Site};
+use strowger_model::time::TimeMs;
+use strowger_state::outbound::is_recently_listed;
 
 /// Customers read at once.
 const PAGE: usize = 250;

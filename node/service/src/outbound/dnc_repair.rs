@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::ids::TenantId;
-use strowger_core::limits::TASK_TEXT_BYTES;
-use strowger_core::number::E164;
-use strowger_core::outbound::task::{keys, read_opt_out};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
+use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_model::ids::TenantId;
+use strowger_model::limits::TASK_TEXT_BYTES;
+use strowger_model::number::E164;
+use strowger_model::outbound::task::{keys, read_opt_out};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 
 use crate::crm::customers::{propose, read_blocking, tenant_and_site};
@@ -111,10 +111,10 @@ fn next_entry(rows: &dyn RowsRead, tenant: &TenantId, after: E164) -> Option<E16
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::outbound::task::OptOut;
-    use strowger_core::state::engine::store::encode_row;
-    use strowger_core::time::TimeMs;
     use strowger_kit::rows::MemRows;
+    use strowger_model::encoding::encode_row;
+    use strowger_model::outbound::task::OptOut;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -1,14 +1,14 @@
 //! Puts the numbers of customers with a do-not-call field on the DNC list. Clearing the field removes nothing.
 
-use strowger_core::crm::Profile;
-use strowger_core::crm::rules::customers::read_customer;
-pub use strowger_core::crm::rules::import_dnc::FLAGGED;
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::limits::OPT_OUTS_PER_COMMAND;
-use strowger_core::number::E164;
-use strowger_core::outbound::task::read_opt_out;
-use strowger_core::ports::RowsRead;
-use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_model::crm::Profile;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::limits::OPT_OUTS_PER_COMMAND;
+use strowger_model::number::E164;
+use strowger_model::outbound::task::read_opt_out;
+use strowger_model::ports::RowsRead;
+pub use strowger_state::crm::FLAGGED;
 use strowger_table::crm::forbids_calls;
 
 /// The numbers to add before this profile is written, including those that the customer already has. An import's

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::body::Bytes;
 use strowger_api as api;
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::ids::{BlobId, QueueName};
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::ids::{BlobId, QueueName};
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 use strowger_statistics::channels::board_sources;
 

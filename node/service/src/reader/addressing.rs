@@ -1,10 +1,10 @@
 //! The recipients of replies and forwards, for readers who may see only masked addresses.
 
 use strowger_api as api;
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     ConversationAction, ConversationRow, MailEnvelope, Medium, MessageId, participants, read,
 };
-use strowger_core::limits::MAIL_RECIPIENTS;
+use strowger_model::limits::MAIL_RECIPIENTS;
 use strowger_platform::fault::code;
 use strowger_platform::mail_server::is_address;
 use strowger_platform::masking::HIDDEN;

@@ -4,16 +4,16 @@ use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use strowger_api as api;
-use strowger_core::crm::Case;
-use strowger_core::crm::case::appointment::{
-    Appointment, AppointmentSlot, StationSpec, appointments_after, station_bookings,
-};
-use strowger_core::ids::CaseId;
-use strowger_core::limits::DAY_MS;
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::zone;
 use strowger_dialplan::slots::slots_on;
+use strowger_model::crm::Case;
+use strowger_model::crm::case::appointment::{
+    Appointment, AppointmentSlot, StationSpec, appointments_after, station_bookings,
+};
+use strowger_model::ids::CaseId;
+use strowger_model::limits::DAY_MS;
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_statistics::{format_time, parse_time};
 

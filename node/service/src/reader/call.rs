@@ -2,18 +2,19 @@
 
 use strowger_api as api;
 use strowger_api::Action;
-use strowger_core::acd::monitoring::MonitorMode;
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::conversation::ConversationRow;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, TenantId};
-use strowger_core::pbx::dial_plan::FeatureCode;
-use strowger_core::ports::Table;
-use strowger_core::scan::scan_all;
-use strowger_core::security::access::Role;
-use strowger_core::security::extension_route::{ExtensionRoute, RouteSource};
-use strowger_core::state::{State, decode_row};
+use strowger_model::acd::monitoring::MonitorMode;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, CallId, CustomerId, Extension, TenantId};
+use strowger_model::pbx::dial_plan::FeatureCode;
+use strowger_model::ports::Table;
+use strowger_model::scan::scan_all;
+use strowger_model::security::access::Role;
+use strowger_model::security::extension_route::{ExtensionRoute, RouteSource};
 use strowger_platform::masking::HIDDEN;
+use strowger_state::State;
 
 use super::Reader;
 use super::rules::MemoryRow;

@@ -1,14 +1,14 @@
 //! Authorises the options of originated calls, redirects and DTMF.
 
 use strowger_api::{Action, NewCall};
-use strowger_core::call::Caller;
-use strowger_core::call::control::DialOptions;
-use strowger_core::ids::Extension;
-use strowger_core::limits::EXTENSION_RING_MS;
-use strowger_core::number::E164;
-use strowger_core::site::{CallerId, Site, Target};
 use strowger_dialplan::directory::{external_numbers, is_own_number, to_e164};
 use strowger_dialplan::numbering::e164;
+use strowger_model::call::Caller;
+use strowger_model::call::control::DialOptions;
+use strowger_model::ids::Extension;
+use strowger_model::limits::EXTENSION_RING_MS;
+use strowger_model::number::E164;
+use strowger_model::site::{CallerId, Site, Target};
 
 use super::Reader;
 use crate::error::ApiError;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use strowger_api as api;
-use strowger_core::conversation::{ConversationRow, Medium};
-use strowger_core::ids::AgentId;
-use strowger_core::security::access::Role;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::{ConversationRow, Medium};
+use strowger_model::ids::AgentId;
+use strowger_model::security::access::Role;
+use strowger_model::time::TimeMs;
 use tokio::time::timeout;
 
 use super::Reader;

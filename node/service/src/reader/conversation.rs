@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     Attachment, AttachmentRow, CloseReason, ConversationAction, ConversationRow, Medium, Message,
     MessageId, MessageSender, OutboundMessage, WakeTopic, read,
 };
-use strowger_core::ids::{AgentId, InteractionId};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{AgentId, InteractionId};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_platform::masking::HIDDEN;
 use tokio::time::{Instant, timeout_at};
@@ -341,7 +341,7 @@ impl Reader {
             .iter()
             .map(|row| (row.id.0, row.revision, self.chat_presence(row)))
             .collect();
-        let version = blake3::hash(&strowger_core::encoding::encode(&(
+        let version = blake3::hash(&strowger_model::encoding::encode(&(
             revisions,
             agent.inbox.away,
         )));

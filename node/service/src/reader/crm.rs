@@ -1,20 +1,20 @@
 //! Customers, records and cases.
 
 use strowger_api as api;
-use strowger_core::crm::case::{
+use strowger_model::command::{CrmChange, Reply};
+use strowger_model::crm::case::{
     CaseChange, CaseSearch, CountBy, count_cases, find_cases, read_case,
 };
-use strowger_core::crm::interaction::OnSiteVisit;
-use strowger_core::crm::merge::{canonical_id, merged_into};
-use strowger_core::crm::record::{read_record, records_of, records_of_kind};
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Case, Customer, Interaction, PastContact, keys};
-use strowger_core::ids::{ClientName, CustomerId, KindName, RecordId};
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, Reply};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::interaction::OnSiteVisit;
+use strowger_model::crm::merge::{canonical_id, merged_into};
+use strowger_model::crm::record::{read_record, records_of, records_of_kind};
+use strowger_model::crm::{Case, Customer, Interaction, PastContact, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, CustomerId, KindName, RecordId};
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 
 use super::Reader;
 use crate::commit::{outcome_unknown, unexpected_reply, wait_stored};
@@ -249,7 +249,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::sync::Arc;
 
-    use strowger_core::security::access::{Author, Role};
+    use strowger_model::security::access::{Author, Role};
     use strowger_platform::masking::Mask;
 
     use super::*;

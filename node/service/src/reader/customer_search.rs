@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::crm::Customer;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::ids::{CallId, ClientName, CustomerId};
+use strowger_model::crm::Customer;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{CallId, ClientName, CustomerId};
 
 use super::Reader;
 use crate::crm::customers::{parse_number, read_blocking};

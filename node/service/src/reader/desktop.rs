@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::conversation::ConversationRow;
-use strowger_core::desktop::faq::read_faq_usage;
-use strowger_core::ids::{AgentId, ClientName, RecordId, TenantId};
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::{FaqEntry, Site};
-use strowger_core::state::command::CrmChange;
+use strowger_model::command::CrmChange;
+use strowger_model::conversation::ConversationRow;
+use strowger_model::desktop::faq::read_faq_usage;
+use strowger_model::ids::{AgentId, ClientName, RecordId, TenantId};
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{FaqEntry, Site};
 use strowger_platform::fault::code;
 
 use super::Reader;

@@ -6,9 +6,9 @@ use std::pin::Pin;
 use axum::body::Bytes;
 use strowger_api as api;
 use strowger_api::ops::LiveQuery;
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::ids::{AgentId, CallId};
-use strowger_core::state::{State, TenantKey};
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::ids::{AgentId, CallId, TenantKey};
+use strowger_state::State;
 
 use super::Reader;
 use crate::acd::board_cache::BoardCacheKey;

@@ -35,13 +35,13 @@ use std::sync::{Arc, OnceLock};
 
 use jiff::tz::TimeZone;
 use strowger_api as api;
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, CrmChange, Reply};
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_speech::tts::TtsEngine;
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 
 use crate::NodeContext;

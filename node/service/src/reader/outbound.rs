@@ -1,15 +1,15 @@
 //! Campaigns and their tasks.
 
 use strowger_api as api;
-use strowger_core::ids::{CampaignName, TaskId};
-use strowger_core::outbound::campaign::CampaignRow;
-use strowger_core::outbound::compliance::read_compliance;
-use strowger_core::outbound::list::LeadList;
-use strowger_core::outbound::task::{Task, keys, tasks_by_index};
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::command::{LeadBatch, LeadsImported};
-use strowger_core::state::engine::lead_preview::LeadPreview;
+use strowger_model::command::{LeadBatch, LeadsImported};
+use strowger_model::ids::{CampaignName, TaskId};
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::compliance::read_compliance;
+use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::task::{Task, keys, tasks_by_index};
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
+use strowger_state::lead_preview::LeadPreview;
 
 use super::Reader;
 use crate::crm::customers::read_blocking;
@@ -56,8 +56,9 @@ impl Reader {
         mut preview: LeadPreview,
         batch: LeadBatch,
     ) -> Result<(LeadPreview, LeadsImported), ApiError> {
+        let import = self.context.gauges.import_leads();
         let result = self.blocking(move |reader| {
-            let done = preview.preview_batch(reader.rows(), batch);
+            let done = preview.preview_batch(import, reader.rows(), batch);
             done.map(|done| (preview, done))
         });
         result

@@ -1,10 +1,10 @@
 //! The user portal: its state, and the checks that are specific to the role `user`.
 
 use strowger_api as api;
-use strowger_core::ids::CallId;
-use strowger_core::pbx::forwarding::{ForwardWhen, ForwardingRow};
-use strowger_core::security::access::TokenSpec;
-use strowger_core::security::user::UserRow;
+use strowger_model::ids::CallId;
+use strowger_model::pbx::forwarding::{ForwardWhen, ForwardingRow};
+use strowger_model::security::access::TokenSpec;
+use strowger_model::security::user::UserRow;
 use strowger_platform::fault::code;
 
 use super::Reader;

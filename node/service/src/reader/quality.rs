@@ -1,15 +1,15 @@
 //! Quality reviews, scores and training calls.
 
 use strowger_api as api;
-use strowger_core::call::cdr::read_cdr;
-use strowger_core::ids::ReviewId;
-use strowger_core::quality::score::{ScoreRow, scores};
-use strowger_core::quality::store::{ReviewIndex, reviews_by_index};
-use strowger_core::quality::{ReviewRequest, ReviewRow, ReviewState};
-use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::Role;
-use strowger_core::time::TimeMs;
-use strowger_core::training::TrainingRow;
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::ids::ReviewId;
+use strowger_model::quality::score::{ScoreRow, scores};
+use strowger_model::quality::store::{ReviewIndex, reviews_by_index};
+use strowger_model::quality::{ReviewRequest, ReviewRow, ReviewState};
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::Role;
+use strowger_model::time::TimeMs;
+use strowger_model::training::TrainingRow;
 use strowger_platform::masking::HIDDEN;
 
 use super::Reader;

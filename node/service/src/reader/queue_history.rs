@@ -1,8 +1,8 @@
 //! An agent's audited, read-only access to the conversations of their queues. Handlers that write never opt in.
 
 use strowger_analytics::search::Query;
-use strowger_core::conversation::ConversationRow;
-use strowger_core::limits::AUDIT_TEXT_BYTES;
+use strowger_model::conversation::ConversationRow;
+use strowger_model::limits::AUDIT_TEXT_BYTES;
 
 use super::Reader;
 use crate::error::ApiError;

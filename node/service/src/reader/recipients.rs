@@ -1,8 +1,8 @@
 //! Whom a client's login may hand work to: anybody but those who work only for other clients.
 
-use strowger_core::crm::case::CaseOwner;
-use strowger_core::ids::{CallId, ClientName, MailboxName};
-use strowger_core::site::{AgentSpec, MailboxOwner, Site};
+use strowger_model::crm::case::CaseOwner;
+use strowger_model::ids::{CallId, ClientName, MailboxName};
+use strowger_model::site::{AgentSpec, MailboxOwner, Site};
 
 use super::Reader;
 use crate::clients::visible_clients;

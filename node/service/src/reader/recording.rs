@@ -2,11 +2,11 @@
 
 use strowger_analytics::search::{Collection, Query};
 use strowger_api as api;
-use strowger_core::call::cdr::read_cdr;
-use strowger_core::ids::{CallId, RecordingId};
-use strowger_core::recording::RecordingRow;
-use strowger_core::time::TimeMs;
-use strowger_core::training::TrainingRow;
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::ids::{CallId, RecordingId};
+use strowger_model::recording::RecordingRow;
+use strowger_model::time::TimeMs;
+use strowger_model::training::TrainingRow;
 use strowger_platform::fault::code;
 use strowger_recording::catalog::Catalog;
 use strowger_recording::layout::{Layout, RATE};

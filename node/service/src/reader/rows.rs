@@ -2,8 +2,8 @@
 
 use std::str::FromStr;
 
-use strowger_core::scan::scan_all;
-use strowger_core::state::State;
+use strowger_model::scan::scan_all;
+use strowger_state::State;
 
 use super::Reader;
 use super::rules::{DiskRow, IdentifiedRow, MemoryRow};

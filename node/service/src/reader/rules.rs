@@ -2,40 +2,40 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_core::acd::abandoned::AbandonedCallerRow;
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::acd::outage::OutageRow;
-use strowger_core::acd::shift::ShiftRow;
-use strowger_core::call::CallRow;
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::conversation::{
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::acd::outage::OutageRow;
+use strowger_model::acd::shift::ShiftRow;
+use strowger_model::call::CallRow;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::conversation::{
     AttachmentRow, ConversationRow, Message, MessageContent, MessageId, read,
 };
-use strowger_core::crm::case::read_case;
-use strowger_core::crm::{Case, Customer, Interaction, Record};
-use strowger_core::ids::{
+use strowger_model::crm::case::read_case;
+use strowger_model::crm::{Case, Customer, Interaction, Record};
+use strowger_model::ids::{
     AttachmentId, CallId, CaseId, InteractionId, RecordingId, ReviewId, TaskId,
 };
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::outbound::campaign::CampaignRow;
-use strowger_core::outbound::list::LeadList;
-use strowger_core::outbound::task::{OptOut, Task, read_task};
-use strowger_core::ports::Table;
-use strowger_core::quality::ReviewRow;
-use strowger_core::quality::score::ScoreRow;
-use strowger_core::quality::store::read_review;
-use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::{Role, TokenRow};
-use strowger_core::security::user::UserRow;
-use strowger_core::state::State;
-use strowger_core::state::engine::table::StateRow;
-use strowger_core::tables::{self, Context, Declaration, acd, calls, conversations, crm};
-use strowger_core::targets::TargetRow;
-use strowger_core::targets::canary::CanaryRow;
-use strowger_core::training::TrainingRow;
-use strowger_core::transcript::TranscriptRow;
-use strowger_core::transcript::text::mask_digits;
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::task::{OptOut, Task, read_task};
+use strowger_model::ports::Table;
+use strowger_model::quality::ReviewRow;
+use strowger_model::quality::score::ScoreRow;
+use strowger_model::quality::store::read_review;
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::{Role, TokenRow};
+use strowger_model::security::user::UserRow;
+use strowger_model::targets::TargetRow;
+use strowger_model::targets::canary::CanaryRow;
+use strowger_model::training::TrainingRow;
+use strowger_model::transcript::TranscriptRow;
+use strowger_model::transcript::text::mask_digits;
 use strowger_platform::masking::{HIDDEN, Mask};
+use strowger_state::State;
+use strowger_state::table::StateRow;
+use strowger_state::tables::{self, Context, Declaration, acd, calls, conversations, crm};
 
 use super::Reader;
 use super::security::can_manage;

@@ -10,16 +10,16 @@ use strowger_analytics::search::{
 };
 use strowger_analytics::tables::callback_number;
 use strowger_api::{SearchHit, SearchKind, SearchPage, ops};
-use strowger_core::attribution::Attribution;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::conversation::{ConversationRow, read};
-use strowger_core::crm::case::{CaseOwner, read_case};
-use strowger_core::crm::{Case, Interaction};
-use strowger_core::ids::{AgentId, CaseId, CustomerId, InteractionId, QueueName, TenantId};
-use strowger_core::recording::RecordingRow;
-use strowger_core::tables::calls::{CDR, RECORDING};
-use strowger_core::time::TimeMs;
-use strowger_core::transcript::TranscriptRow;
+use strowger_model::attribution::Attribution;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::conversation::{ConversationRow, read};
+use strowger_model::crm::case::{CaseOwner, read_case};
+use strowger_model::crm::{Case, Interaction};
+use strowger_model::ids::{AgentId, CaseId, CustomerId, InteractionId, QueueName, TenantId};
+use strowger_model::recording::RecordingRow;
+use strowger_model::time::TimeMs;
+use strowger_model::transcript::TranscriptRow;
+use strowger_state::tables::calls::{CDR, RECORDING};
 
 use super::Reader;
 use crate::call::cdr_search::facets::Facets;

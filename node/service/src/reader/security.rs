@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use strowger_api as api;
-use strowger_core::ids::{NodeId, QueueName};
-use strowger_core::limits::TOKEN_NAME_BYTES;
-use strowger_core::security::access::{ADMIN, Author, Role, TokenSpec};
-use strowger_core::security::user::{UserChange, UserRow};
-use strowger_core::state::State;
+use strowger_model::ids::{NodeId, QueueName};
+use strowger_model::limits::TOKEN_NAME_BYTES;
+use strowger_model::security::access::{ADMIN, Author, Role, TokenSpec};
+use strowger_model::security::user::{UserChange, UserRow};
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::Reader;
 use crate::clients::is_suspended;

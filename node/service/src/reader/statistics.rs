@@ -6,11 +6,11 @@ use std::sync::Arc;
 use axum::Json;
 use strowger_api as api;
 use strowger_api::ops::{LogPeriod, StatisticsQuery};
-use strowger_core::ids::{AgentId, ClientName};
-use strowger_core::statistics::statement::StatementFigure;
-use strowger_core::targets::canary::CanaryRow;
-use strowger_core::targets::{Goal, TargetSpec};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{AgentId, ClientName};
+use strowger_model::statistics::statement::StatementFigure;
+use strowger_model::targets::canary::CanaryRow;
+use strowger_model::targets::{Goal, TargetSpec};
+use strowger_model::time::TimeMs;
 use strowger_statistics::targets::TargetMeter;
 use strowger_statistics::{IntervalSelection, StatsGrouping};
 

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::call::Caller;
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::crm::lead::lead_for_call;
-use strowger_core::crm::{Customer, Direction};
-use strowger_core::desktop::notes::WrapUpSummary;
-use strowger_core::ids::{CallId, ClientName, CustomerId, Extension};
-use strowger_core::number::E164;
-use strowger_core::outbound::task::CallTask;
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
 use strowger_dialplan::{directory, numbering};
+use strowger_model::call::Caller;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::crm::lead::lead_for_call;
+use strowger_model::crm::{Customer, Direction};
+use strowger_model::desktop::notes::WrapUpSummary;
+use strowger_model::ids::{CallId, ClientName, CustomerId, Extension};
+use strowger_model::number::E164;
+use strowger_model::outbound::task::CallTask;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 
 use super::Reader;
 use crate::error::ApiError;

@@ -2,12 +2,12 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::ids::{MailboxName, RecordingId};
-use strowger_core::security::access::Role;
-use strowger_core::site::{MailboxOwner, MailboxSpec};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::{GreetingKind, VoicemailRow};
+use strowger_model::ids::{MailboxName, RecordingId};
+use strowger_model::security::access::Role;
+use strowger_model::site::{MailboxOwner, MailboxSpec};
+use strowger_model::time::TimeMs;
+use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailRow};
+use strowger_state::State;
 
 use super::Reader;
 use crate::error::ApiError;

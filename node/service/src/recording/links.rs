@@ -1,8 +1,8 @@
 //! Links with which browsers and other programs get the sound of a recording without a token.
 
-use strowger_core::ids::RecordingId;
-use strowger_core::security::access::Author;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::RecordingId;
+use strowger_model::security::access::Author;
+use strowger_model::time::TimeMs;
 use strowger_platform::secrets::{Vault, secret_hash, verify_secret};
 
 use crate::NodeContext;
@@ -85,7 +85,7 @@ pub fn path_until(context: &NodeContext, recording: RecordingId, ends_at: TimeMs
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::TokenId;
+    use strowger_model::ids::TokenId;
 
     use super::*;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 use crate::limits;
 

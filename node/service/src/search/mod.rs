@@ -6,10 +6,10 @@ use std::ops::Range;
 
 use strowger_analytics::search::{Collection, SearchIndex};
 pub use strowger_analytics::search::{Field, Query};
-use strowger_core::crm::merge::merged_into;
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
+use strowger_model::crm::merge::merged_into;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
 
 use crate::reverse_scan::newest_first;
 use crate::security::access_scope::AccessScope;

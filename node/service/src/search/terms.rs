@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use strowger_analytics::search::{Query, Zone, digit_runs};
-use strowger_core::site::Site;
-use strowger_core::transcript::text::{Phrase, mask_digits};
-use strowger_core::transcript::{Speaker, Utterance};
 use strowger_dialplan::numbering::strip_separators;
+use strowger_model::site::Site;
+use strowger_model::transcript::text::{Phrase, mask_digits};
+use strowger_model::transcript::{Speaker, Utterance};
 use strowger_platform::masking::Mask;
 
 use crate::call::cdr_search::facets;

@@ -1,7 +1,7 @@
 //! Evaluates the grants that [`strowger_api::ops`] declares. `docs/reference/permissions.md` shows them.
 
 use strowger_api::ops::{self, Access, Flag, Grant, Operation};
-use strowger_core::security::access::Role;
+use strowger_model::security::access::Role;
 
 use super::access_scope::AccessScope;
 

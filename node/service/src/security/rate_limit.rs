@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use smart_default::SmartDefault;
 use strowger_api::Action;
-use strowger_core::ids::ClientName;
-use strowger_core::limits::TOKENS;
-use strowger_core::security::access::Role;
+use strowger_model::ids::ClientName;
+use strowger_model::limits::TOKENS;
+use strowger_model::security::access::Role;
 use strowger_platform::fault::code;
 use strowger_platform::rate_limit::Buckets;
 

@@ -11,17 +11,17 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{DesiredLegState, ExitCause, LegRole, LegRow};
-use strowger_core::ids::{AgentId, LegId, QueueName};
-use strowger_core::operations::event::{EventRow, Value};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::site::Site;
-use strowger_core::state::decode_row;
-use strowger_core::statistics::counted::CountedFact;
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{DesiredLegState, ExitCause, LegRole, LegRow};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, LegId, QueueName};
+use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::tenure::NameKind;
+use strowger_model::site::Site;
+use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 
 pub use self::snapshot::Snapshot;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use strowger_analytics::query::{self, Job, Masking, QueryError, Rows, Viewer, limits, process};
 use strowger_analytics::tables::{Scope, Sensitivity, TableDecl, Type};
 use strowger_api::{QueryResult, ops};
-use strowger_core::ports::Table;
-use strowger_core::security::access::Role;
-use strowger_core::site::PrivacyLevel;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::ports::Table;
+use strowger_model::security::access::Role;
+use strowger_model::site::PrivacyLevel;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::masking::Mask;
+use strowger_state::State;
 use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 

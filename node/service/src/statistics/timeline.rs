@@ -1,11 +1,11 @@
 //! Where a call or chat stood at a past instant. Waits come from the facts that the statistics counted, so both agree.
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Disposition, LegRole};
-use strowger_core::conversation::ConversationRow;
-use strowger_core::ids::{AgentId, QueueName};
-use strowger_core::statistics::tally::{Fact, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Disposition, LegRole};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::ids::{AgentId, QueueName};
+use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::time::TimeMs;
 
 /// One wait in a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

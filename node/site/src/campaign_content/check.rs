@@ -1,8 +1,8 @@
 //! Rejects campaign keys that contradict each other or would have no effect.
 
-use strowger_core::conversation::Medium;
-use strowger_core::ivr::flow::lookup::placeholders;
-use strowger_core::site::{CampaignSpec, DiallingMode, Site};
+use strowger_model::conversation::Medium;
+use strowger_model::ivr::flow::lookup::placeholders;
+use strowger_model::site::{CampaignSpec, DiallingMode, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

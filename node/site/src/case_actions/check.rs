@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use strowger_core::conversation::Medium;
-use strowger_core::crm::case::action::VARIABLES;
-use strowger_core::crm::case::{
+use strowger_model::conversation::Medium;
+use strowger_model::crm::case::action::VARIABLES;
+use strowger_model::crm::case::{
     CaseAction, CaseEffect, CaseOwner, CaseSpec, CaseState, CaseTrigger,
 };
-use strowger_core::crm::field::{FieldType, find_spec};
-use strowger_core::ids::{AccountId, ClientName, LookUpName, WebhookName};
-use strowger_core::ivr::flow::lookup::placeholders;
-use strowger_core::number::E164;
-use strowger_core::outbound::recipient::address_key;
-use strowger_core::site::Site;
+use strowger_model::crm::field::{FieldType, find_spec};
+use strowger_model::ids::{AccountId, ClientName, LookUpName, WebhookName};
+use strowger_model::ivr::flow::lookup::placeholders;
+use strowger_model::number::E164;
+use strowger_model::outbound::recipient::address_key;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 
 use crate::read::{SiteReader, check_reference, value_error};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use strowger_core::ids::BlobId;
+use strowger_model::ids::BlobId;
 
 use super::policy::differences;
 use super::{Objects, Values};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use jiff::civil::Date;
 use serde_json::Value;
-use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::site::Site;
 use strowger_dialplan::numbering;
+use strowger_model::ids::{ClientName, QueueName};
+use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 use toml_edit::{ArrayOfTables, Table};
 

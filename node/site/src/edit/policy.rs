@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit};
-use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::state::State;
+use strowger_model::ids::{AgentId, ClientName, Extension, QueueName};
+use strowger_model::security::tenure::NameKind;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_state::State;
 
 use self::scope::Scope;
 use super::{Draft, Files, Objects, Values, document, identity, schema, strings};

@@ -1,6 +1,6 @@
 //! Extensions and voicemail boxes defined outside the text: in a table that it references, or by an import.
 
-use strowger_core::ids::Extension;
+use strowger_model::ids::Extension;
 use strowger_platform::fault::OperatorError;
 use strowger_table::pbx::User;
 use toml_edit::Table;

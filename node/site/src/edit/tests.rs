@@ -1,7 +1,7 @@
 //! Edits of a site with ranges, tables and imports, by an administrator and by supervisors.
 
 use serde_json::json;
-use strowger_core::site::ExtensionSpec;
+use strowger_model::site::ExtensionSpec;
 
 use super::policy::Editor;
 use super::*;

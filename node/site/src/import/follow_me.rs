@@ -1,11 +1,11 @@
 //! Checks an imported Follow Me list against the dial plan, so that a dry run reports what would be left out.
 
-use strowger_core::call::Caller;
-use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::pbx::follow_me::{FollowMe, FollowMeChange};
-use strowger_core::site::Site;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::call::Caller;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::pbx::follow_me::{FollowMe, FollowMeChange};
+use strowger_model::site::Site;
 use strowger_table::pbx::User;
 
 pub(super) fn change(

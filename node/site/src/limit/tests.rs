@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ids::{ClientName, Extension, TrunkName};
-use strowger_core::site::Numbering;
+use strowger_model::ids::{ClientName, Extension, TrunkName};
+use strowger_model::site::Numbering;
 
 use super::super::read;
 use super::*;

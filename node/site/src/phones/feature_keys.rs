@@ -1,8 +1,8 @@
 //! Provisioned BLF keys for parking slots, night mode, DND and agent state.
 
-use strowger_core::ids::HoursName;
-use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::site::{Site, Target};
+use strowger_model::ids::HoursName;
+use strowger_model::pbx::blf::BlfToggle;
+use strowger_model::site::{Site, Target};
 
 /// Reads a target such as `parking:701` or `dnd:1001`, which is stored as the number to dial. `None` for other
 /// kinds of target; the error says what is missing.

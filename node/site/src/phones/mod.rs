@@ -19,8 +19,8 @@ pub(crate) mod zone;
 use std::net::SocketAddr;
 
 use smart_default::SmartDefault;
-use strowger_core::ids::Mac;
-use strowger_core::site::Site;
+use strowger_model::ids::Mac;
+use strowger_model::site::Site;
 
 use self::models::ResolvedModel;
 pub use self::settings::{Settings, blf_target, servers};

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use strowger_core::ids::{BlobId, Mac};
-use strowger_core::site::Site;
+use strowger_model::ids::{BlobId, Mac};
+use strowger_model::site::Site;
 
 /// Letters of a hardware address in the name of a file.
 const MAC_LETTERS: usize = 12;
@@ -286,7 +286,7 @@ mod tests {
         let mut site = Site::default();
         let template = BlobId([1; 32]);
         for name in ["snom-d7xx", "reception"] {
-            let own = strowger_core::site::PhoneModel {
+            let own = strowger_model::site::PhoneModel {
                 like: "yealink-t4x".to_owned(),
                 template,
             };

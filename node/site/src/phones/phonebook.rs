@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use serde::Serialize;
-use strowger_core::ids::{ClientName, Mac};
-use strowger_core::pbx::provisioning::PhoneSpec;
-use strowger_core::site::Site;
+use strowger_model::ids::{ClientName, Mac};
+use strowger_model::pbx::provisioning::PhoneSpec;
+use strowger_model::site::Site;
 
 use super::models::{PhoneVendor, TemplateEscaping};
 use super::template::escaped;

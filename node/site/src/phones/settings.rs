@@ -3,9 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serde::Serialize;
-use strowger_core::ids::{Extension, Mac};
-use strowger_core::pbx::provisioning::PhoneSpec;
-use strowger_core::site::{EncryptionPolicy, MailboxOwner, Site, Target};
+use strowger_model::ids::{Extension, Mac};
+use strowger_model::pbx::provisioning::PhoneSpec;
+use strowger_model::site::{EncryptionPolicy, MailboxOwner, Site, Target};
 use strowger_platform::phone_login::login_name;
 use strowger_sip::message::format_host;
 
@@ -282,7 +282,7 @@ fn messages_of(site: &Site, target: &Target) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::{ExtensionSpec, MailboxSpec, NumberSpec, Script};
+    use strowger_model::site::{ExtensionSpec, MailboxSpec, NumberSpec, Script};
 
     use super::super::models::built_in;
     use super::*;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use strowger_api::PhoneRequest;
-use strowger_core::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuName, QueueName};
-use strowger_core::limits::{PHONE_LINES, PHONES_PER_COMMAND};
-use strowger_core::pbx::provisioning::PhoneSpec;
-use strowger_core::site::{Script, Site, Target};
+use strowger_model::ids::{Extension, FlowName, GroupName, Mac, MailboxName, MenuName, QueueName};
+use strowger_model::limits::{PHONE_LINES, PHONES_PER_COMMAND};
+use strowger_model::pbx::provisioning::PhoneSpec;
+use strowger_model::site::{Script, Site, Target};
 use strowger_platform::toml_reader::nearest;
 use strowger_table::{Error, Row, Table, cell, pbx};
 
@@ -153,7 +153,7 @@ fn wish_of(table: &Table, row: &Row) -> Result<PhoneRequest, Error> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::{ExtensionSpec, MailboxOwner, MailboxSpec, QueueSpec};
+    use strowger_model::site::{ExtensionSpec, MailboxOwner, MailboxSpec, QueueSpec};
     use strowger_platform::fault::OperatorError;
 
     use super::*;

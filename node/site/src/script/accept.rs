@@ -1,8 +1,8 @@
 //! `accept`: the valid answers to an IVR or survey question.
 
-use strowger_core::ids::FlowName;
-use strowger_core::limits::CHOICE_DIGITS;
-use strowger_core::site::{CollectSpec, DigitRule, FlowStep, Site};
+use strowger_model::ids::FlowName;
+use strowger_model::limits::CHOICE_DIGITS;
+use strowger_model::site::{CollectSpec, DigitRule, FlowStep, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

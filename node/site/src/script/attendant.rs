@@ -1,8 +1,8 @@
 //! Site keys of the auto attendant: direct dial, dial-by-name and variable targets.
 
-use strowger_core::ivr::flow::lookup::placeholders;
-use strowger_core::ivr::keypad::spelling;
-use strowger_core::site::{FlowSpec, FlowStep, IvrTarget, MenuSpec, Site, Target, VariableTarget};
+use strowger_model::ivr::flow::lookup::placeholders;
+use strowger_model::ivr::keypad::spelling;
+use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, MenuSpec, Site, Target, VariableTarget};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 

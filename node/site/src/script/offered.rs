@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::site::{CollectSpec, DigitRule, FlowStep, IvrTarget};
+use strowger_model::site::{CollectSpec, DigitRule, FlowStep, IvrTarget};
 
 const ENGLISH_NUMBERS: &str = "zero one two three four five six seven eight nine ten";
 const CHINESE_NUMBERS: &str = "零 一 二 三 四 五 六 七 八 九 十";

@@ -1,7 +1,7 @@
 //! The step `record` of a flow in a site file: something that callers say.
 
 use strowger_api::SITE_SPOKEN;
-use strowger_core::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
+use strowger_model::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
 use strowger_platform::fault::OperatorError;
 
 use super::super::read::{Part, invalid_value, validate_name};

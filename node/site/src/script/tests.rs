@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ids::Extension;
-use strowger_core::ivr::speech::Language;
-use strowger_core::ivr::text::TextPart;
+use strowger_model::ids::Extension;
+use strowger_model::ivr::speech::Language;
+use strowger_model::ivr::text::TextPart;
 
 use super::super::diff::difference;
 use super::super::{ParsedSite, read};

@@ -1,9 +1,9 @@
 //! The values of flows: which steps set them, and which use them.
 
-use strowger_core::ids::{FlowName, LookUpName};
-use strowger_core::ivr::flow::lookup::placeholders;
-use strowger_core::ivr::flow::secure_dtmf::DIGITS;
-use strowger_core::site::{Attribute, DigitRule, FlowStep, Site};
+use strowger_model::ids::{FlowName, LookUpName};
+use strowger_model::ivr::flow::lookup::placeholders;
+use strowger_model::ivr::flow::secure_dtmf::DIGITS;
+use strowger_model::site::{Attribute, DigitRule, FlowStep, Site};
 
 /// All steps of the flows of a site, each with its flow.
 pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)> {

@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use strowger_core::ids::BlobId;
-use strowger_core::ivr::speech::{Announcement, Language};
-use strowger_core::ivr::text::{SpokenPart, SpokenText};
-use strowger_core::ivr::value::{ValueKind, format_for_tts};
-use strowger_core::site::Site;
 use strowger_media::Clip;
+use strowger_model::ids::BlobId;
+use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_model::ivr::text::{SpokenPart, SpokenText};
+use strowger_model::ivr::value::{ValueKind, format_for_tts};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use tracing::{debug, warn};
 

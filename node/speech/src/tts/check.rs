@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::site::Prompt;
-use strowger_core::state::{SharedState, State};
+use strowger_model::site::Prompt;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
+use strowger_state::{SharedState, State};
 
 use super::{TtsEngine, TtsError, Utterance};
 use crate::limits;

@@ -4,12 +4,12 @@ use std::fs;
 use std::path::Path;
 use std::time::Instant;
 
-use strowger_core::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
-use strowger_core::ivr::text::{SpokenPart, SpokenText};
-use strowger_core::ivr::value::ValueKind;
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::ivr::prompt_set::{CustomPrompt, CustomPromptSet};
+use strowger_model::ivr::text::{SpokenPart, SpokenText};
+use strowger_model::ivr::value::ValueKind;
+use strowger_model::site::Site;
 use strowger_platform::blobs::{BlobSource, BlobStore};
+use strowger_state::State;
 use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;

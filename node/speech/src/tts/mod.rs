@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::{Cluster, Liveness};
-use strowger_core::ids::{BlobId, SpeechId};
-use strowger_core::ivr::speech::Language;
 use strowger_media::{Clip, ClipError};
+use strowger_model::ids::{BlobId, SpeechId};
+use strowger_model::ivr::speech::Language;
 use strowger_platform::config::USUAL_PROGRAM;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::peer::{BlobsPresent, PeerRequest, TtsCacheEntry, send_request};

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use strowger_core::ids::{BlobId, SpeechId};
-use strowger_core::state::State;
 use strowger_media::Clip;
+use strowger_model::ids::{BlobId, SpeechId};
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_state::State;
 use tokio::runtime::Handle;
 
 use super::{TtsEngine, TtsError, Utterance};

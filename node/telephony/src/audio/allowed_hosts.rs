@@ -9,9 +9,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use strowger_core::call::{Caller, LegRole, LegTarget};
-use strowger_core::site::Site;
 use strowger_media::AllowedHosts;
+use strowger_model::call::{Caller, LegRole, LegTarget};
+use strowger_model::site::Site;
 
 /// How the far end of a leg is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

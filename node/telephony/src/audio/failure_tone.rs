@@ -1,8 +1,8 @@
 //! The busy or congestion tone that follows the announcement of a failed call. Callers understand it in any language.
 
-use strowger_core::ivr::speech::CallFailure;
 use strowger_media::clip::SAMPLE_RATE;
 use strowger_media::{Clip, Tone, ToneZone};
+use strowger_model::ivr::speech::CallFailure;
 
 /// The tone repeats in whole cadences until it has lasted this long.
 const SAMPLES_MIN: usize = 2 * SAMPLE_RATE as usize;

@@ -4,11 +4,10 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::{Caller, Codec};
-use strowger_core::ids::{CallId, LegId, TrunkName};
-use strowger_core::site::{EncryptionPolicy, Site, TrunkDtmfMode};
-use strowger_core::state::TenantKey;
 use strowger_media::NewLeg;
+use strowger_model::call::{Caller, Codec};
+use strowger_model::ids::{CallId, LegId, TenantKey, TrunkName};
+use strowger_model::site::{EncryptionPolicy, Site, TrunkDtmfMode};
 
 use super::playback::leg_key;
 use super::session::Offer;
@@ -139,7 +138,7 @@ pub fn has_allowed_codec(site: &Site, from: &Caller, offer: &Offer) -> bool {
 mod tests {
     use std::net::Ipv4Addr;
 
-    use strowger_core::site::TrunkSpec;
+    use strowger_model::site::TrunkSpec;
 
     use super::*;
 

@@ -13,14 +13,14 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::ids::{CallId, LegId, NodeId, TrunkName};
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_sip::message::Uri;
+use strowger_state::State;
 
 use super::quality;
 use crate::Shared;

@@ -5,10 +5,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::{Caller, Cause, Codec, ObservedLegState};
-use strowger_core::operations::condition::MEDIA_CPU_KEY;
-use strowger_core::site::Site;
 use strowger_media::{MediaWorkload, OpenError};
+use strowger_model::call::{Caller, Cause, Codec, ObservedLegState};
+use strowger_model::operations::condition::MEDIA_CPU_KEY;
+use strowger_model::site::Site;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::fault::code;
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{BlobId, LegId};
-use strowger_core::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, ToneZone};
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::{BlobId, LegId};
+use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_speech::prompt_pack::Phrase;
 use strowger_supervisor::task;
 use tracing::{debug, warn};
@@ -236,7 +236,7 @@ pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
 }
 
 /// Tells a call that something was played to its end.
-pub fn report_played(shared: &Shared, call: strowger_core::ids::CallId, leg: LegId, audio: Audio) {
+pub fn report_played(shared: &Shared, call: strowger_model::ids::CallId, leg: LegId, audio: Audio) {
     if let Some(call_registry) = shared.call_registry() {
         call_registry.send_leg_event(call, leg, LegEvent::Played(audio));
     }

@@ -17,17 +17,17 @@ use strowger_actors::hint::Hint;
 use strowger_actors::placement::ActorId;
 use strowger_actors::trunk::health::QualitySample;
 use strowger_cluster::beat;
-use strowger_core::call::LegRole;
-use strowger_core::call::quality::{
-    LegQuality, LiveQuality, MeanAndWorst, QualityAccumulator, QualityInterval, RtcpReport,
-};
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{CallId, LegId, NodeId, TrunkName};
-use strowger_core::state::{State, TenantKey};
 use strowger_dialplan::party::party;
 use strowger_media::LegStats;
+use strowger_model::call::LegRole;
+use strowger_model::call::quality::{
+    LegQuality, LiveQuality, MeanAndWorst, QualityAccumulator, QualityInterval, RtcpReport,
+};
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::{CallId, LegId, NodeId, TenantKey, TrunkName};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::{code, printable};
+use strowger_state::State;
 use strowger_statistics::mos::MosHistogram;
 
 use crate::Shared;

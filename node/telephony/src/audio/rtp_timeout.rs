@@ -32,8 +32,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_cluster::beat;
-use strowger_core::ids::LegId;
 use strowger_media::MediaError;
+use strowger_model::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::leg::Leg;
 use strowger_supervisor::task;

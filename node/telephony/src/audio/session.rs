@@ -11,11 +11,11 @@ pub(crate) mod modem;
 mod tests;
 mod webrtc;
 
-use strowger_core::call::Codec;
-use strowger_core::ids::LegId;
-use strowger_core::site::{EncryptionPolicy, TrunkDtmfMode};
-use strowger_core::srtp::SrtpKeys;
 use strowger_media::{AllowedHosts, DtmfTransport, Engine, LegMedia, OpenError, PortPriority};
+use strowger_model::call::Codec;
+use strowger_model::ids::LegId;
+use strowger_model::site::{EncryptionPolicy, TrunkDtmfMode};
+use strowger_model::srtp::SrtpKeys;
 use strowger_sip::dialog::Role;
 use strowger_sip::sdp::{self, Direction, LocalMedia, NegotiateError, NegotiatedMedia, T38Params};
 

@@ -1,12 +1,12 @@
 //! Whether the sound of a leg is encrypted (SRTP): what the site wants, what a far end offers, and which
 //! messages may carry the keys.
 
-use strowger_core::call::{Caller, Cause};
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::security::rules::encryption::media_security;
-use strowger_core::site::{EncryptionPolicy, Site};
+use strowger_model::call::{Caller, Cause};
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::{EncryptionPolicy, Site};
 use strowger_sip::sdp::{self, LocalSrtpKeys, Media, NegotiateError, OfferRejection, SrtpPolicy};
 use strowger_sip::transport::Flow;
+use strowger_state::security::encryption::media_security;
 
 use super::session::{Offer, SessionError};
 use crate::security::auth::NOT_SECURE;
@@ -113,10 +113,10 @@ pub fn cause_of(why: &SessionError) -> Cause {
 mod tests {
     use std::net::Ipv4Addr;
 
-    use strowger_core::call::Codec;
-    use strowger_core::ids::LegId;
-    use strowger_core::site::{ExtensionSpec, TrunkDtmfMode};
     use strowger_media::{Engine, EngineConfig, PortPriority};
+    use strowger_model::call::Codec;
+    use strowger_model::ids::LegId;
+    use strowger_model::site::{ExtensionSpec, TrunkDtmfMode};
     use strowger_sip::dialog::Role;
     use strowger_sip::transport::Protocol;
 
@@ -245,7 +245,7 @@ mod tests {
         for secure in EncryptionPolicy::ALL {
             let encrypts = secure != EncryptionPolicy::Off;
             let terms = |secure| MediaPolicy {
-                call: strowger_core::ids::CallId(1),
+                call: strowger_model::ids::CallId(1),
                 address: Ipv4Addr::LOCALHOST.into(),
                 seen_as: Ipv4Addr::LOCALHOST.into(),
                 codecs: Vec::new(),

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::config::routing::HookConfig;
 use strowger_platform::fault::{code, printable};

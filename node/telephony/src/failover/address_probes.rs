@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use strowger_cluster::beat;
-use strowger_core::ids::NodeId;
-use strowger_core::site::FailoverMode;
-use strowger_core::state::State;
+use strowger_model::ids::NodeId;
+use strowger_model::site::FailoverMode;
 use strowger_platform::fault::code;
 use strowger_sip::message::format_host;
+use strowger_state::State;
 use tokio::net::UdpSocket;
 
 use crate::Shared;

@@ -12,9 +12,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use strowger_core::encoding;
-use strowger_core::ids::LegId;
-use strowger_core::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
+use strowger_model::encoding;
+use strowger_model::ids::LegId;
+use strowger_model::srtp::{MasterKey, Rollover, SrtpKeys, Suite};
 use strowger_platform::secrets::Vault;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::{Endpoint, IncomingInvite};
@@ -35,7 +35,7 @@ const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 #[serde(rename = "KeptInvite")]
 pub struct StoredInvite {
     /// The message as it arrived, without the proof that the caller knows a password.
-    #[serde(with = "strowger_core::encoding::bytes")]
+    #[serde(with = "strowger_model::encoding::bytes")]
     pub raw: Vec<u8>,
     /// The path it arrived on.
     pub flow: Flow,

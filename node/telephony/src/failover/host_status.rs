@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::beat;
-use strowger_core::cluster::host::{BackupStatus, DiskStatus, HostReport};
-use strowger_core::state::command::Command;
+use strowger_model::cluster::host::{BackupStatus, DiskStatus, HostReport};
+use strowger_model::command::Command;
 use strowger_platform::alarms::Severity;
 use strowger_platform::backup_status;
 use strowger_platform::disk::STORE_NEEDS;
@@ -84,7 +84,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
         if rest_read.is_none_or(|at| at.elapsed() >= REST_LOOK) {
             rest_read = Some(Instant::now());
             networks = strowger_platform::networks::networks();
-            networks.truncate(strowger_core::limits::NETWORKS_PER_NODE);
+            networks.truncate(strowger_model::limits::NETWORKS_PER_NODE);
             let disk = Arc::clone(&shared.disk);
             let noted = task::spawn_blocking(move || backup_status::read(disk.dir()));
             backups = noted.await.unwrap_or_default().truncated();

@@ -34,7 +34,7 @@ use rtnetlink::packet_route::address::{
     AddressAttribute, AddressHeaderFlags, AddressMessage, CacheInfo,
 };
 use socket2::{Domain, Protocol, Socket, Type};
-use strowger_core::cluster::host::AddressBarReason;
+use strowger_model::cluster::host::AddressBarReason;
 use strowger_platform::descriptors::move_to_low_fd;
 use strowger_platform::networks::network_of;
 use strowger_supervisor::task;

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::wake::WakeHub;
-use strowger_core::call::{CallRow, Cause, LegRow};
-use strowger_core::cluster::orphaned_leg::OrphanedLegRow;
-use strowger_core::ids::LegId;
-use strowger_core::state::command::Command;
+use strowger_model::call::{CallRow, Cause, LegRow};
+use strowger_model::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_model::command::Command;
+use strowger_model::ids::LegId;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::endpoint::{OrphanedInvite, RestoredInvite, StartError};
 use strowger_sip::message::{HeaderName, NameAddr, ReasonValue, Uri};

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use strowger_core::call::LegRow;
-use strowger_core::encoding;
-use strowger_core::ids::{LegId, NodeId};
+use strowger_model::call::LegRow;
+use strowger_model::encoding;
+use strowger_model::ids::{LegId, NodeId};
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};

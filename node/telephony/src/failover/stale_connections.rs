@@ -17,9 +17,9 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
-use strowger_core::call::Transport;
-use strowger_core::state::State;
+use strowger_model::call::Transport;
 use strowger_sip::transport::Flow;
+use strowger_state::State;
 use tokio::time::Instant;
 use tracing::{debug, info};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{Liveness, beat};
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 use tracing::info;
 
 use crate::Shared;

@@ -6,14 +6,14 @@ use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::conversation::{
-    Attachment, ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, read,
-};
-use strowger_core::fax::{FaxAttempt, FaxChange, header, subject};
-use strowger_core::ids::{AccountId, CallId, TenantId};
-use strowger_core::state::command::{Command, Reply};
 use strowger_fax::link::Message;
 use strowger_fax::{Modem, Program, Report, Settings};
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{
+    Attachment, ConversationChange, ConversationParty, InboundMessage, Medium, MessageContent, read,
+};
+use strowger_model::fax::{FaxAttempt, FaxChange, header, subject};
+use strowger_model::ids::{AccountId, CallId, TenantId};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_recording::attachments::{Attachments, Upload};
 use tracing::{info, warn};

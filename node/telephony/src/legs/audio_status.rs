@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use strowger_core::call::CallRow;
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::LegId;
-use strowger_core::state::Wake;
+use strowger_model::call::CallRow;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::ids::LegId;
+use strowger_state::Wake;
 
 use super::super::Shared;
 use super::{LegEntry, LegTable};
@@ -146,7 +146,7 @@ impl LegTable {
 mod tests {
     use std::net::{IpAddr, Ipv4Addr};
 
-    use strowger_core::ids::CallId;
+    use strowger_model::ids::CallId;
 
     use super::*;
     use crate::audio::session::Offer;

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::Codec;
-use strowger_core::ids::LegId;
+use strowger_model::call::Codec;
+use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::LegEntry;

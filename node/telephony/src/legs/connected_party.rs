@@ -4,11 +4,11 @@
 //! `core` knows the party and the name that the site gives it. The name of a customer is read from the
 //! customer's row here.
 
-use strowger_core::call::rules::connected_party::PresentedParty;
-use strowger_core::call::{CallRow, LegRole, PresentedCallerId};
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{LegId, TenantId};
+use strowger_model::call::{CallRow, LegRole, PresentedCallerId};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{LegId, TenantId};
 use strowger_platform::masking::Mask;
+use strowger_state::call::connected_party::PresentedParty;
 
 use super::super::Shared;
 use super::{NodeLegs, log_leg_error};

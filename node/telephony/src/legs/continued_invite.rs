@@ -5,8 +5,8 @@
 
 use std::time::Instant;
 
-use strowger_core::call::{CallRow, LegRow};
-use strowger_core::ids::LegId;
+use strowger_model::call::{CallRow, LegRow};
+use strowger_model::ids::LegId;
 
 use super::{NodeLegs, resume};
 use crate::Shared;

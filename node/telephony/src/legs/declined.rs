@@ -5,10 +5,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::call::{DesiredLegState, LegRole};
-use strowger_core::ids::LegId;
-use strowger_core::pbx::rules::forward::is_forwarded_by;
+use strowger_model::call::{DesiredLegState, LegRole};
+use strowger_model::ids::LegId;
 use strowger_sip::leg::Leg;
+use strowger_state::pbx::forward::is_forwarded_by;
 use strowger_supervisor::task;
 
 use super::super::Shared;

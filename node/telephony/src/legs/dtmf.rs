@@ -16,11 +16,11 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::DtmfRecipient;
-use strowger_core::call::LegRole;
-use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::DtmfDigit;
-use strowger_core::site::TrunkDtmfMode;
 use strowger_media::Digit;
+use strowger_model::call::LegRole;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::site::TrunkDtmfMode;
 use tracing::debug;
 
 use super::super::Shared;

@@ -4,8 +4,8 @@
 //! ringback, because only the engine sees whether audio arrives.
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::ids::LegId;
 use strowger_media::{Engine, Ringback};
+use strowger_model::ids::LegId;
 
 use super::{LegEntry, accept_sdp, continued_invite, optional_srtp, report_event};
 use crate::Shared;

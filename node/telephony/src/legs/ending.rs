@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_cluster::beat;
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::LegId;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::{NodeLegs, ended, report_event};

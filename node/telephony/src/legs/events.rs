@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
 use strowger_cluster::beat;
-use strowger_core::call::Cause;
-use strowger_core::ids::LegId;
+use strowger_model::call::Cause;
+use strowger_model::ids::LegId;
 use strowger_sip::leg::{LegEndedBy, LegEvent as SipEvent};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::UNDELIVERED;

@@ -16,13 +16,13 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{Legs, ReconnectFuture};
-use strowger_core::call::reconcile::{
+use strowger_model::call::reconcile::{
     Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
 };
-use strowger_core::call::{CallRow, ObservedLegState};
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::recording::RecordedLegs;
-use strowger_core::time::TimeMs;
+use strowger_model::call::{CallRow, ObservedLegState};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::recording::RecordedLegs;
+use strowger_model::time::TimeMs;
 use strowger_supervisor::task;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -17,9 +17,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::Codec;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::LegId;
+use strowger_model::call::Codec;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::LegId;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp::{self, T38Params};
 use strowger_supervisor::task;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::ConfirmationTone;
-use strowger_core::ids::LegId;
-use strowger_core::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use strowger_media::{Clip, PlayToken, Tone};
+use strowger_model::call::ConfirmationTone;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
 use strowger_speech::prompt_pack::Phrase;
 use strowger_speech::tts::Utterance;
 use strowger_supervisor::task;

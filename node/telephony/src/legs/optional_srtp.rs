@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use strowger_core::call::LegTarget;
-use strowger_core::ids::LegId;
-use strowger_core::site::EncryptionPolicy;
+use strowger_model::call::LegTarget;
+use strowger_model::ids::LegId;
+use strowger_model::site::EncryptionPolicy;
 use strowger_sip::leg::Leg;
 use strowger_sip::transport::Flow;
 

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::{CallRow, Cause, Codec, FlowRef, LegRole, LegRow, LegTarget, Transport};
-use strowger_core::ids::{LegId, TrunkName};
-use strowger_core::site::EncryptionPolicy;
-use strowger_core::state::{State, TenantKey};
 use strowger_media::{MediaWorkload, PortPriority};
+use strowger_model::call::{CallRow, Cause, Codec, FlowRef, LegRole, LegRow, LegTarget, Transport};
+use strowger_model::ids::{LegId, TenantKey, TrunkName};
+use strowger_model::site::EncryptionPolicy;
 use strowger_sip::leg::{InviteSpec, Leg, early_media_supported};
 use strowger_sip::message::{HeaderName, NameAddr, Uri};
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_state::State;
 use strowger_supervisor::task;
 use tracing::{debug, warn};
 
@@ -539,7 +539,7 @@ fn no_way(is_trunk: bool, target: &LegTarget) -> Cause {
     // The host of a trunk may have no address yet: then the next one is tried. A phone that has lost its
     // connection comes back, and its agent has missed nothing.
     if is_trunk {
-        strowger_core::trunk::UNREACHABLE
+        strowger_model::trunk::UNREACHABLE
     } else if target.flow.is_some() {
         Cause::FAILURE
     } else {
@@ -591,7 +591,7 @@ pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
         .and_then(|call| state.calls.get(&call))
         .and_then(|call| State::trunk_of(call, call.leg(leg)?));
     trunk.map_or(Cause::from_status(503), |_| {
-        strowger_core::trunk::UNREACHABLE
+        strowger_model::trunk::UNREACHABLE
     })
 }
 
@@ -667,7 +667,7 @@ fn to_registered(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::NodeId;
+    use strowger_model::ids::NodeId;
 
     use super::*;
 

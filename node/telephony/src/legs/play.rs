@@ -6,11 +6,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::ConfirmationTone;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::ids::{BlobId, CallId, LegId};
-use strowger_core::voicemail::mailbox::MailboxAudio;
 use strowger_media::{Clip, PlayToken, Repeat, Tone};
+use strowger_model::call::ConfirmationTone;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::{BlobId, CallId, LegId};
+use strowger_model::voicemail::mailbox::MailboxAudio;
 use strowger_speech::prompt_pack::Phrase;
 use strowger_supervisor::task;
 use tracing::{debug, warn};

@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use strowger_cluster::{ClusterEvent, Liveness};
-use strowger_core::call::CallRow;
-use strowger_core::ids::{CallId, LegId, NodeId};
+use strowger_model::call::CallRow;
+use strowger_model::ids::{CallId, LegId, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tracing::info;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strowger_core::ids::CallId;
-use strowger_core::recording::RecordedLegs;
+use strowger_model::ids::CallId;
+use strowger_model::recording::RecordedLegs;
 use strowger_recording::writer::recording_key;
 use tokio::sync::Notify;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::{CallRow, LegTarget};
-use strowger_core::ids::LegId;
+use strowger_model::call::{CallRow, LegTarget};
+use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::{LegEntry, NodeLegs, Offer, report_event, to_sip_flow};

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{LegEvent, Legs};
-use strowger_core::call::{CallRow, Cause, LegRole, LegTarget};
-use strowger_core::ids::LegId;
-use strowger_core::limits::LEG_RECOVERY_MS;
+use strowger_model::call::{CallRow, Cause, LegRole, LegTarget};
+use strowger_model::ids::LegId;
+use strowger_model::limits::LEG_RECOVERY_MS;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent as SipEvent, LegSink};
 use strowger_supervisor::task;

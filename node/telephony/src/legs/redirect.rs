@@ -5,10 +5,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use strowger_core::ids::{Extension, LegId};
-use strowger_core::state::{State, TenantKey};
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::ids::{Extension, LegId, TenantKey};
 use strowger_sip::message::{Scheme, Uri};
+use strowger_state::State;
 
 use super::super::Shared;
 use crate::limits;
@@ -86,10 +86,10 @@ pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> 
 mod tests {
     use std::net::SocketAddr;
 
-    use strowger_core::call::{FlowRef, Transport};
-    use strowger_core::ids::NodeId;
-    use strowger_core::pbx::registration::{Binding, RegistrationRow};
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::{FlowRef, Transport};
+    use strowger_model::ids::NodeId;
+    use strowger_model::pbx::registration::{Binding, RegistrationRow};
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

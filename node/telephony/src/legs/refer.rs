@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::TransferReport;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::ids::LegId;
+use strowger_model::pbx::transfer::TransferReport;
 use strowger_sip::message::{Replaces, Uri};
 use strowger_supervisor::task;
 

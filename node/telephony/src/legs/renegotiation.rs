@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::LegId;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::ids::LegId;
 use tracing::{debug, info};
 
 use super::super::Shared;
@@ -227,7 +227,7 @@ mod tests {
     use std::net::{IpAddr, Ipv4Addr};
     use std::time::Duration;
 
-    use strowger_core::ids::CallId;
+    use strowger_model::ids::CallId;
 
     use super::*;
     use crate::audio::session::Offer;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::ports::{AudioMissing, LegEvent};
-use strowger_core::ids::{LegId, RecordingId};
 use strowger_media::{Clip, PlayToken, Repeat};
+use strowger_model::ids::{LegId, RecordingId};
 use strowger_recording::layout::RATE;
 use strowger_supervisor::task;
 use tokio::sync::oneshot;
@@ -89,8 +89,8 @@ impl NodeLegs {
 mod tests {
     use std::net::IpAddr;
 
-    use strowger_core::call::reconcile::Audio;
-    use strowger_core::ids::CallId;
+    use strowger_model::call::reconcile::Audio;
+    use strowger_model::ids::CallId;
     use tokio::sync::oneshot::error::TryRecvError;
 
     use super::super::{FarEnd, LegTable, Offer};

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::Legs;
 use strowger_cluster::beat;
-use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::LegId;
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::ids::LegId;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Protocol};

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::{LegEvent, Legs};
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
-use strowger_core::ids::{LegId, NodeId};
-use strowger_core::limits::ACK_MS;
-use strowger_core::state::State;
 use strowger_media::MediaError;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, ObservedLegState};
+use strowger_model::ids::{LegId, NodeId};
+use strowger_model::limits::ACK_MS;
 use strowger_sip::dialog::{Dialog, Role};
 use strowger_sip::endpoint::RestoredInvite;
 use strowger_sip::leg::Leg;
 use strowger_sip::sdp;
 use strowger_sip::token::LegToken;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_state::State;
 use strowger_supervisor::task;
 use tracing::{debug, warn};
 

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_cluster::beat;
-use strowger_core::ids::LegId;
-use strowger_core::pbx::registration::Binding;
+use strowger_model::ids::LegId;
+use strowger_model::pbx::registration::Binding;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Flow;
 use tracing::debug;
@@ -164,9 +164,9 @@ fn checkpoint_move(shared: &Shared, leg: LegId) {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::call::{FlowRef, Transport};
-    use strowger_core::ids::NodeId;
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::{FlowRef, Transport};
+    use strowger_model::ids::NodeId;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! Checkpoints the quadrant of a leg's outgoing RTP sequence numbers, so that its next owner starts ahead of them.
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::ids::LegId;
 use strowger_media::{LegStats, sequence};
+use strowger_model::ids::LegId;
 use strowger_platform::secrets::Vault;
 
 use super::{LegEntry, report_event};

@@ -9,8 +9,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::ids::LegId;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
 use super::{LegEntry, NodeLegs, Offer};

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::Cause;
-use strowger_core::ids::{CallId, LegId};
-use strowger_core::srtp::{MediaKind, Rollover, SrtpKeys};
 use strowger_dialplan::party::party;
 use strowger_media::{Engine, LegStats};
+use strowger_model::call::Cause;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::srtp::{MediaKind, Rollover, SrtpKeys};
 use strowger_platform::fault::{code, printable};
 use strowger_platform::secrets::Vault;
 use tokio::time::MissedTickBehavior;

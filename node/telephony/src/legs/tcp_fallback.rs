@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::call::{CallRow, Cause, Transport};
-use strowger_core::ids::LegId;
+use strowger_model::call::{CallRow, Cause, Transport};
+use strowger_model::ids::LegId;
 use strowger_sip::transport::{Flow, Protocol};
 use strowger_supervisor::task;
 use tracing::debug;

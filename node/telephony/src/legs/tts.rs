@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::ids::LegId;
-use strowger_core::ivr::text::SpokenText;
-use strowger_core::site::Site;
 use strowger_media::{Clip, PlayToken, Repeat};
+use strowger_model::ids::LegId;
+use strowger_model::ivr::text::SpokenText;
+use strowger_model::site::Site;
 use strowger_speech::tts::caller::TtsRenderer;
 use strowger_supervisor::task;
 

@@ -10,11 +10,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::site::Site;
 use strowger_sip::endpoint::Endpoint;
 use strowger_sip::sdp::Sdp;
 use strowger_sip::transport::{Flow, Network, PublicAddress};
+use strowger_state::State;
 
 use crate::{Shared, SipPorts};
 
@@ -159,7 +159,7 @@ fn forwards(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::NatSpec;
+    use strowger_model::site::NatSpec;
 
     use super::*;
 

@@ -5,10 +5,10 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use strowger_core::cluster::network::{GroupMembership, HostSubnets};
-use strowger_core::ids::TrunkName;
-use strowger_core::site::{FailoverMode, Site, TrunkSpec};
-use strowger_core::trunk::TrunkState;
+use strowger_model::cluster::network::{GroupMembership, HostSubnets};
+use strowger_model::ids::TrunkName;
+use strowger_model::site::{FailoverMode, Site, TrunkSpec};
+use strowger_model::trunk::TrunkState;
 
 use super::selection::{route_source, subnet_of};
 use crate::Shared;

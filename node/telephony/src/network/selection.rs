@@ -7,8 +7,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use ipnet::IpNet;
-use strowger_core::ids::TrunkName;
-use strowger_core::state::TenantKey;
+use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_sip::transport::Flow;
 
 use crate::Shared;

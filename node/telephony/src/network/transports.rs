@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::Transport;
+use strowger_model::call::Transport;
 use strowger_sip::transport::{Ports, Protocol};
 
 /// The SIP ports of the node file.

@@ -18,14 +18,12 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
-use strowger_core::ids::{Extension, LegId, NodeId};
-use strowger_core::pbx::blf::BlfToggle;
-use strowger_core::pbx::rules::presence::{ExtensionActivity, ExtensionCall, ExtensionState};
-use strowger_core::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
-use strowger_core::state::command::Command;
-use strowger_core::state::{State, TenantKey, Wake};
-use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::VoicemailCounts;
+use strowger_model::command::Command;
+use strowger_model::ids::{Extension, LegId, NodeId, TenantKey};
+use strowger_model::pbx::blf::BlfToggle;
+use strowger_model::pbx::subscription::{Subscribe, SubscriptionKey, SubscriptionRow};
+use strowger_model::time::TimeMs;
+use strowger_model::voicemail::mailbox::VoicemailCounts;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::{Endpoint, RequestError};
 use strowger_sip::message::{Response, Uri};
@@ -33,6 +31,8 @@ use strowger_sip::subscription::{
     EventPackage, Presence, SubscriptionState, WatchedDialog, dialog_info, message_summary, notify,
     presence_info,
 };
+use strowger_state::pbx::presence::{ExtensionActivity, ExtensionCall, ExtensionState};
+use strowger_state::{State, Wake};
 use strowger_supervisor::task;
 use tracing::debug;
 

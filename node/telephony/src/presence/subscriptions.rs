@@ -5,10 +5,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use strowger_core::ids::{Extension, TenantId};
-use strowger_core::pbx::subscription::{Subscribe, SubscriptionRow};
-use strowger_core::state::command::{Command, Rejection, Reply};
-use strowger_core::{encoding, limits};
+use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::ids::{Extension, TenantId};
+use strowger_model::pbx::subscription::{Subscribe, SubscriptionRow};
+use strowger_model::{encoding, limits};
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::IncomingRequest;
 use strowger_sip::message::{HeaderName, Request, Response, response_to};

@@ -4,15 +4,15 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::{CallRow, FlowRef, LegRole, LegRow, LegTarget, Transport};
-use strowger_core::ids::{CallId, Extension, LegId, TenantId};
-use strowger_core::pbx::registration::Binding;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::call::{CallRow, FlowRef, LegRole, LegRow, LegTarget, Transport};
+use strowger_model::ids::{CallId, Extension, LegId, TenantId};
+use strowger_model::pbx::registration::Binding;
+use strowger_model::time::TimeMs;
 use strowger_sip::dialog::Dialog;
 use strowger_sip::endpoint::FlowResolver;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Flow;
+use strowger_state::State;
 
 use crate::{Shared, legs};
 
@@ -290,10 +290,10 @@ fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::cluster::address::{AddressRow, NodeRow};
-    use strowger_core::cluster::host::HostReport;
-    use strowger_core::ids::NodeId;
-    use strowger_core::pbx::registration::RegistrationRow;
+    use strowger_model::cluster::address::{AddressRow, NodeRow};
+    use strowger_model::cluster::host::HostReport;
+    use strowger_model::ids::NodeId;
+    use strowger_model::pbx::registration::RegistrationRow;
 
     use super::*;
 

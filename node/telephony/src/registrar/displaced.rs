@@ -10,12 +10,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strowger_core::ids::Extension;
-use strowger_core::pbx::registration::Binding;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{Extension, TenantKey};
+use strowger_model::pbx::registration::Binding;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
+use strowger_state::State;
 use strowger_supervisor::task;
 
 use crate::Shared;
@@ -193,9 +193,9 @@ pub(crate) fn detect_displacement(
 mod tests {
     use std::net::SocketAddr;
 
-    use strowger_core::call::{FlowRef, Transport};
-    use strowger_core::ids::NodeId;
-    use strowger_core::pbx::registration::RegistrationRow;
+    use strowger_model::call::{FlowRef, Transport};
+    use strowger_model::ids::NodeId;
+    use strowger_model::pbx::registration::RegistrationRow;
 
     use super::*;
 

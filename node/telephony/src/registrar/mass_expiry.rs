@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use strowger_core::call::Transport;
-use strowger_core::ids::Extension;
-use strowger_core::pbx::registration::Binding;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::call::Transport;
+use strowger_model::ids::{Extension, TenantKey};
+use strowger_model::pbx::registration::Binding;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::SipPorts;
 
@@ -136,11 +136,11 @@ mod tests {
     use std::net::SocketAddr;
     use std::sync::Arc;
 
-    use strowger_core::call::FlowRef;
-    use strowger_core::cluster::address::AddressRow;
-    use strowger_core::ids::NodeId;
-    use strowger_core::pbx::registration::RegistrationRow;
-    use strowger_core::state::SiteRow;
+    use strowger_model::call::FlowRef;
+    use strowger_model::cluster::address::AddressRow;
+    use strowger_model::ids::NodeId;
+    use strowger_model::pbx::registration::RegistrationRow;
+    use strowger_model::site::row::SiteRow;
 
     use super::*;
 

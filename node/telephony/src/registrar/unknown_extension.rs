@@ -10,13 +10,13 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use parking_lot::Mutex;
-use strowger_core::ids::Extension;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::Extension;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::egress::is_internal;
 use strowger_platform::fault::{code, printable};
+use strowger_state::State;
 
 use crate::Shared;
 use crate::security::auth::has_own_login;
@@ -233,7 +233,7 @@ pub fn update_alarms(shared: &Shared, state: &State) {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::ExtensionSpec;
+    use strowger_model::site::ExtensionSpec;
 
     use super::*;
 

@@ -13,11 +13,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
-use strowger_core::call::{Caller, Cause};
-use strowger_core::ids::{Extension, Mac, TenantId, TokenId};
-use strowger_core::pbx::dial_plan::is_public;
-use strowger_core::site::{DigestAlgorithm, Site};
 use strowger_dialplan::numbering;
+use strowger_model::call::{Caller, Cause};
+use strowger_model::ids::{Extension, Mac, TenantId, TokenId};
+use strowger_model::pbx::dial_plan::is_public;
+use strowger_model::site::{DigestAlgorithm, Site};
 use strowger_platform::phone_login;
 use strowger_platform::secrets::Credentials;
 use strowger_platform::webrtc_login::SoftphoneLogin;

@@ -18,9 +18,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::ids::{Extension, TrunkName};
-use strowger_core::limits::EMERGENCY_CALLS;
-use strowger_core::state::TenantKey;
+use strowger_model::ids::{Extension, TenantKey, TrunkName};
+use strowger_model::limits::EMERGENCY_CALLS;
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 use crate::limits;
@@ -347,7 +346,7 @@ impl Drop for UnackedPermit {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::TenantId;
+    use strowger_model::ids::TenantId;
 
     use super::*;
 

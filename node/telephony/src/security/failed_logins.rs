@@ -19,8 +19,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::limits::FAILED_LOGINS_TOLD;
-use strowger_core::state::command::{Command, FailedLogins};
+use strowger_model::command::{Command, FailedLogins};
+use strowger_model::limits::FAILED_LOGINS_TOLD;
 use strowger_platform::rate_limit::{Buckets, source_of};
 use tracing::{debug, warn};
 

@@ -2,7 +2,7 @@
 //! may begin. Counts refused calls by cause.
 //!
 //! These are the limits of one node. How many calls live from one source is also counted over all nodes, by
-//! [`State::is_at_guest_limit`](strowger_core::state::State::is_at_guest_limit).
+//! [`State::is_at_guest_limit`](strowger_state::State::is_at_guest_limit).
 //!
 //! A refused stranger leaves a number in a metric and nothing else. Trusted networks of the
 //! node file are not limited.
@@ -14,8 +14,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use strowger_core::call::Cause;
-use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
+use strowger_model::call::Cause;
+use strowger_model::limits::STRANGER_CALLS_PER_SOURCE;
 use strowger_platform::rate_limit::{Buckets, source_of};
 
 use crate::limits;

@@ -3,11 +3,11 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{Site, TrunkSpec};
-use strowger_core::state::State;
+use strowger_model::ids::Extension;
+use strowger_model::site::{Site, TrunkSpec};
 use strowger_sip::digest::DigestResponse;
 use strowger_sip::message::{Request, Uri};
+use strowger_state::State;
 
 use super::auth::alternate_users;
 
@@ -78,10 +78,10 @@ pub fn has_exact_source(trunk: &TrunkSpec, host: IpAddr) -> bool {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::call::{FlowRef, Transport};
-    use strowger_core::ids::NodeId;
-    use strowger_core::pbx::registration::{Binding, RegistrationRow};
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::{FlowRef, Transport};
+    use strowger_model::ids::NodeId;
+    use strowger_model::pbx::registration::{Binding, RegistrationRow};
+    use strowger_model::time::TimeMs;
     use strowger_sip::message::{Message, parse};
 
     use super::*;

@@ -10,11 +10,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Network, Peers};
+use strowger_state::State;
 
 use crate::trunk::dns;
 use crate::{Shared, legs};

@@ -7,8 +7,8 @@
 
 use std::net::IpAddr;
 
-use strowger_core::time::TimeMs;
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::wall;
 use strowger_sip::endpoint::IncomingInvite;
 use strowger_sip::message::{HeaderName, Response, Uri};

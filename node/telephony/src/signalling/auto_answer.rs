@@ -5,9 +5,9 @@
 //! Invariant: nobody opens the microphone of a phone at which somebody else may sit, except an
 //! administrator, or by intercom if the site enables it.
 
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::state::State;
+use strowger_model::call::{CallRow, LegRole};
 use strowger_sip::message::HeaderName;
+use strowger_state::State;
 
 /// True if the phones of this party are asked to answer the call by themselves.
 fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {

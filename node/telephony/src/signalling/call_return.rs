@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::Caller;
-use strowger_core::pbx::dial_plan::{Destination, FeatureCode, route};
-use strowger_core::site::Site;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::call::Caller;
+use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
+use strowger_model::site::Site;
 
 use crate::Shared;
 
@@ -61,9 +61,10 @@ fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> 
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::call::Cause;
-    use strowger_core::state::{SiteRow, State};
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::Cause;
+    use strowger_model::site::row::SiteRow;
+    use strowger_model::time::TimeMs;
+    use strowger_state::State;
 
     use super::*;
 

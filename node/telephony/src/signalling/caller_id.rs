@@ -7,8 +7,8 @@
 
 use std::net::IpAddr;
 
-use strowger_core::call::{LegRole, PresentedCallerId};
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::call::{LegRole, PresentedCallerId};
 use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, format_host, split_list};
 
 /// Replaces the number of a hidden caller (RFC 3323 §4.1.1.3).

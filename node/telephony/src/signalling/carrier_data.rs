@@ -1,12 +1,12 @@
 //! Reads call data from a trunk's INVITE: Diversion (RFC 5806), History-Info (RFC 7044) and the
 //! carrier's STIR/SHAKEN result (3GPP TS 24.229 §7.2A.20). Malformed entries are skipped.
 
-use strowger_core::call::data::{
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::call::data::{
     ATTESTATION, DIVERSION_REASON, DIVERTED_FROM, ORIGINALLY_CALLED, VERSTAT, VERSTAT_FAILED,
     Variables,
 };
-use strowger_core::site::Numbering;
-use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::site::Numbering;
 use strowger_sip::message::{HeaderName, Headers, NameAddr};
 
 use crate::limits;

@@ -1,11 +1,11 @@
 //! Tells a far end who forwarded a call to it, with the headers that phones and carriers know:
 //! Diversion (RFC 5806) and History-Info (RFC 7044).
 
-use strowger_core::call::{CallRow, ForwardReason, LegRole, LegRow};
-use strowger_core::pbx::forwarding::ForwardWhen;
-use strowger_core::pbx::rules::forward::DiversionEntry;
 use strowger_dialplan::numbering;
+use strowger_model::call::{CallRow, ForwardReason, LegRole, LegRow};
+use strowger_model::pbx::forwarding::ForwardWhen;
 use strowger_sip::message::{HeaderName, Uri};
+use strowger_state::pbx::forward::DiversionEntry;
 
 use crate::Shared;
 

@@ -1,9 +1,9 @@
 //! INFO requests within a call: key presses of phones that send them this way, and messages
 //! that the two ends of a bridge send each other.
 
-use strowger_core::ids::LegId;
-use strowger_core::ivr::speech::DtmfDigit;
 use strowger_media::Digit;
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::DtmfDigit;
 use tracing::debug;
 
 use crate::Shared;

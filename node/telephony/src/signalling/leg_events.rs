@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use strowger_core::ids::LegId;
+use strowger_model::ids::LegId;
 use strowger_sip::leg::{LegEvent, LegSink};
 use strowger_sip::token::LegToken;
 

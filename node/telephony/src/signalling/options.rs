@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::probe::is_reachable;
-use strowger_core::call::LegTarget;
-use strowger_core::ids::TrunkName;
-use strowger_core::state::TenantKey;
+use strowger_model::call::LegTarget;
+use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_sip::message::{HeaderName, Method, Uri, format_host, new_request};
 use strowger_sip::transport::{Flow, connection_error};
 

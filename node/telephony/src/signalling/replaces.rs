@@ -5,9 +5,9 @@
 //!
 //! Lamps name a call that rings without its dialog ([`PICKUP_TAG`]).
 
-use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{Caller, Cause, DesiredLegState, LegRow};
-use strowger_core::ids::LegId;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::{Caller, Cause, DesiredLegState, LegRow};
+use strowger_model::ids::LegId;
 use strowger_sip::message::{HeaderName, Replaces, Request};
 use strowger_sip::subscription::PICKUP_TAG;
 use strowger_sip::token::LegToken;

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use strowger_actors::ports::LegEvent;
-use strowger_core::call::data::{Variables, is_private};
-use strowger_core::ids::LegId;
-use strowger_core::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
-use strowger_core::ivr::speech::DtmfDigit;
 use strowger_media::stream::{Duplex, Input, Output, PlayoutQueue};
+use strowger_model::call::data::{Variables, is_private};
+use strowger_model::ids::LegId;
+use strowger_model::ivr::flow::bot::{BotFailure, BotReport, BotStatus};
+use strowger_model::ivr::speech::DtmfDigit;
 use strowger_platform::failure::redact;
 use tokio::sync::mpsc;
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
-use strowger_core::ivr::flow::bot::BotFailure;
+use strowger_model::ivr::flow::bot::BotFailure;
 use strowger_supervisor::task;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls_pki_types::ServerName;
-use strowger_core::site::StreamSpec;
+use strowger_model::site::StreamSpec;
 use strowger_platform::http_client::{
     Credential, LATE, oauth, parse_ca_certificates, proxy, tls_config,
 };

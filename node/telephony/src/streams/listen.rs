@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::ids::RecordingId;
-use strowger_core::recording::RecordedLegs;
 use strowger_media::LegKey;
 use strowger_media::stream::{FRAME_TIME, Tap};
+use strowger_model::ids::RecordingId;
+use strowger_model::recording::RecordedLegs;
 use strowger_platform::failure::Backoff;
 
 use super::connection::{Connection, Failure};

@@ -14,10 +14,10 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
-use strowger_core::call::CallRow;
-use strowger_core::call::data::Variables;
-use strowger_core::ids::{CallId, TenantId};
-use strowger_core::site::StreamSpec;
+use strowger_model::call::CallRow;
+use strowger_model::call::data::Variables;
+use strowger_model::ids::{CallId, TenantId};
+use strowger_model::site::StreamSpec;
 use strowger_platform::failure::redact;
 use strowger_platform::fault::code;
 use strowger_platform::runtime::SideRuntime;

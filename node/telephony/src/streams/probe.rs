@@ -5,12 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::wake::WakeHub;
-use strowger_core::breaker::CallProvider;
-use strowger_core::ids::CallId;
-use strowger_core::ivr::flow::bot::BotFailure;
-use strowger_core::limits::{PROBE_BACKOFF, TRIAL_BACKOFF};
-use strowger_core::state::TenantKey;
-use strowger_core::state::command::Command;
+use strowger_model::breaker::CallProvider;
+use strowger_model::command::Command;
+use strowger_model::ids::{CallId, TenantKey};
+use strowger_model::ivr::flow::bot::BotFailure;
+use strowger_model::limits::{PROBE_BACKOFF, TRIAL_BACKOFF};
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::limits::PROPOSE;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::Direction;
-use strowger_core::ids::CallId;
-use strowger_core::state::command::{Command, Reply};
-use strowger_core::state::{decode_row, encode_row};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::{Command, Reply};
+use strowger_model::crm::Direction;
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ids::CallId;
 use strowger_platform::durable;
 use strowger_platform::fault::code;
 use tokio::task::spawn_blocking;

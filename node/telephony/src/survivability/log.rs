@@ -7,19 +7,22 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strowger_actors::wake::WakeHub;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Cause, Disposition};
-use strowger_core::emergency::rules::survivability::LOCAL_INDEX;
-use strowger_core::ids::{CallId, CdrId, NodeId};
-use strowger_core::ports::{
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Cause, Disposition};
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, CdrId, NodeId};
+use strowger_model::ports::{
     EntryMeta, Machine, Outcome, Proposal, ProposeFuture, Proposer, RequestId, Row, Rows, RowsRead,
     Table,
 };
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::{ExchangeMachine, SharedState, decode_row};
 use strowger_platform::alarms::wall;
+use strowger_state::SharedState;
+use strowger_state::emergency::survivability::LOCAL_INDEX;
 use tokio::sync::Notify;
+
+use crate::NewMachine;
 
 /// The shortest interval between two ticks.
 const TICK_MS_MIN: u64 = 5;
@@ -35,7 +38,7 @@ pub(crate) struct LocalLog {
 }
 
 struct Inner {
-    machine: ExchangeMachine,
+    machine: Box<dyn Machine>,
     rows: LocalRows,
     index: u64,
     /// The replicated log index at which the state was copied.
@@ -78,10 +81,10 @@ impl Rows for LocalRows {
 }
 
 impl LocalLog {
-    pub fn new(node: NodeId) -> Arc<Self> {
+    pub fn new(node: NodeId, new_machine: NewMachine) -> Arc<Self> {
         let (state, wakes) = (SharedState::default(), WakeHub::default());
         let inner = Mutex::new(Inner {
-            machine: ExchangeMachine::new(state.clone(), Box::new(wakes.clone())),
+            machine: new_machine(state.clone(), Box::new(wakes.clone())),
             rows: LocalRows::default(),
             // Random, so that call ids differ between nodes and between restarts.
             index: LOCAL_INDEX + rand::random::<u64>() % (LOCAL_INDEX / 2),

@@ -16,9 +16,9 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::emergency::rules::survivability::LOCAL_INDEX;
-use strowger_core::ids::LegId;
+use strowger_model::ids::LegId;
 use strowger_platform::alarms::wall;
+use strowger_state::emergency::survivability::LOCAL_INDEX;
 
 use self::log::LocalLog;
 use crate::Shared;

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use strowger_core::ids::TrunkName;
-use strowger_core::site::{CallerId, Site, TrunkSpec};
+use strowger_model::ids::TrunkName;
+use strowger_model::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::message::{HeaderName, NameAddr, Request, Uri};
 
 /// A shorter number is not taken as the base of a DID range.

@@ -8,12 +8,11 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use strowger_core::call::PresentedCallerId;
-use strowger_core::ids::{CallId, TenantId, TrunkName};
-use strowger_core::site::{CallerId, Site, TrunkSpec};
-use strowger_core::state::TenantKey;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::call::PresentedCallerId;
+use strowger_model::ids::{CallId, TenantId, TenantKey, TrunkName};
+use strowger_model::site::{CallerId, Site, TrunkSpec};
 use strowger_sip::credentials::Credentials;
 use strowger_sip::leg::Leg;
 use strowger_sip::message::{HeaderName, NameAddr, Request, Uri, escape_user, format_host};

@@ -13,16 +13,16 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strowger_core::call::{AckProof, Caller};
-use strowger_core::ids::{LegId, TrunkName};
-use strowger_core::limits::ACK_LATE_MS;
-use strowger_core::site::Site;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::call::{AckProof, Caller};
+use strowger_model::ids::{LegId, TenantKey, TrunkName};
+use strowger_model::limits::ACK_LATE_MS;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity, wall};
 use strowger_platform::fault::code;
 use strowger_sip::limits::ACK_HURRIED;
 use strowger_sip::transport::{Flow, Protocol};
+use strowger_state::State;
 
 use super::carrier;
 use crate::Shared;

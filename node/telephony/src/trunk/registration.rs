@@ -15,9 +15,8 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use strowger_actors::trunk::Registration;
 use strowger_actors::wake::WakeHub;
-use strowger_core::ids::TrunkName;
-use strowger_core::state::TenantKey;
-use strowger_core::state::command::{Command, RegistrarReport};
+use strowger_model::command::{Command, RegistrarReport};
+use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_platform::fault::printable;
 use strowger_sip::credentials::Credentials;
 use strowger_sip::message::{HeaderName, Request, Response, Scheme, Uri};
@@ -450,7 +449,7 @@ impl Line {
         };
         let server = *self.server.lock();
         let mut stored = registration.answer.clone();
-        stored.truncate(stored.floor_char_boundary(strowger_core::limits::CARRIER_TEXT_BYTES));
+        stored.truncate(stored.floor_char_boundary(strowger_model::limits::CARRIER_TEXT_BYTES));
         let is_known = known.as_ref().is_some_and(|known| {
             known.is_up == registration.is_registered
                 && known.failing_since.is_some() == registration.is_failing

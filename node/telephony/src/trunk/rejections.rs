@@ -12,17 +12,17 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strowger_actors::hint::Hint;
 use strowger_actors::placement::ActorId;
-use strowger_core::call::{CallRow, Caller, Cause, Transport};
-use strowger_core::ids::{Extension, LegId, TenantId, TrunkName};
-use strowger_core::limits::STRANGER_CALLS_PER_SOURCE;
-use strowger_core::site::EncryptionPolicy;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::is_carrier_rejection;
+use strowger_model::call::{CallRow, Caller, Cause, Transport};
+use strowger_model::ids::{Extension, LegId, TenantId, TenantKey, TrunkName};
+use strowger_model::limits::STRANGER_CALLS_PER_SOURCE;
+use strowger_model::site::EncryptionPolicy;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::is_carrier_rejection;
 use strowger_platform::alarms::{NodeAlarms, Severity, wall};
 use strowger_platform::fault::code;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::transport::UNDELIVERED;
+use strowger_state::State;
 
 use super::{carrier, responses};
 use crate::Shared;
@@ -342,9 +342,9 @@ pub async fn run(shared: Arc<Shared>) {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::operations::condition::NodeAlarm;
-    use strowger_core::site::{ExtensionSpec, Site, TrunkSpec};
-    use strowger_core::state::SiteRow;
+    use strowger_model::operations::condition::NodeAlarm;
+    use strowger_model::site::row::SiteRow;
+    use strowger_model::site::{ExtensionSpec, Site, TrunkSpec};
 
     use super::*;
 

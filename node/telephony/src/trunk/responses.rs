@@ -1,8 +1,8 @@
 //! Passes a carrier's responses to automatic calls on to `apply`, where they feed the trunk's breaker.
 
 use strowger_actors::ports::LegEvent;
-use strowger_core::breaker::dial::CarrierResponse;
-use strowger_core::ids::{CallId, LegId};
+use strowger_model::breaker::dial::CarrierResponse;
+use strowger_model::ids::{CallId, LegId};
 use strowger_platform::failure::redact;
 use strowger_sip::leg::LegEvent as SipEvent;
 use strowger_sip::transport::UNDELIVERED;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strowger_cluster::beat;
-use strowger_core::call::Caller;
+use strowger_model::call::Caller;
 use strowger_platform::fault::code;
 use strowger_sip::transport::Flow;
 

@@ -4,9 +4,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use strowger_core::ids::TrunkName;
-use strowger_core::site::TrunkSpec;
-use strowger_core::state::TenantKey;
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::site::TrunkSpec;
 use strowger_sip::dialog::TrunkRouter;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::{Flow, Protocol};

@@ -11,13 +11,13 @@ use std::sync::Arc;
 use rustls::RootCertStore;
 use rustls::client::ResolvesClientCert;
 use rustls_pki_types::CertificateDer;
-use strowger_core::ids::TrunkName;
-use strowger_core::site::{Site, TrunkSpec};
-use strowger_core::state::{State, TenantKey};
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::site::{Site, TrunkSpec};
 use strowger_platform::fault::printable;
 use strowger_platform::http_client::{parse_ca_certificates, system_roots};
 use strowger_sip::message::{NameAddr, Uri};
 use strowger_sip::transport::{Flow, Protocol, TlsClient, TlsServer};
+use strowger_state::State;
 use tracing::warn;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
@@ -258,9 +258,9 @@ fn host_of_origin(origin: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::{Site, WeightedEntry};
-    use strowger_core::state::SiteRow;
-    use strowger_core::time::TimeMs;
+    use strowger_model::site::row::SiteRow;
+    use strowger_model::site::{Site, WeightedEntry};
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use strowger_core::ids::TrunkName;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
+use strowger_state::State;
 
 use crate::limits;
 
@@ -83,9 +83,9 @@ impl UnknownDids {
 mod tests {
     use std::sync::Arc;
 
-    use strowger_core::ids::TenantId;
-    use strowger_core::operations::condition::NodeAlarm;
-    use strowger_core::state::SiteRow;
+    use strowger_model::ids::TenantId;
+    use strowger_model::operations::condition::NodeAlarm;
+    use strowger_model::site::row::SiteRow;
 
     use super::*;
 

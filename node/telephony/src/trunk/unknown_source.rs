@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use strowger_core::ids::Extension;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::Extension;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::alarms::{NodeAlarms, Severity};
 use strowger_platform::fault::{code, printable};
+use strowger_state::State;
 
 use super::carrier;
 use crate::limits;
@@ -103,7 +103,7 @@ impl UnknownSources {
 mod tests {
     use std::sync::Arc;
 
-    use strowger_core::state::SiteRow;
+    use strowger_model::site::row::SiteRow;
 
     use super::*;
 

@@ -4,16 +4,16 @@ use std::num::NonZeroU16;
 
 use rand::RngExt as _;
 use rand::rngs::StdRng;
-use strowger_core::acd::agent::AgentState;
-use strowger_core::acd::agent_span::AgentSpanRow;
-use strowger_core::call::LegRole;
-use strowger_core::conversation::Medium;
-use strowger_core::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
-use strowger_core::ids::AgentId;
-use strowger_core::ivr::flow::MenuVisit;
-use strowger_core::site::{Script, Site};
-use strowger_core::statistics::tally::{Fact, QUARTER_MS, StatsCounters, Subject};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::AgentState;
+use strowger_model::acd::agent_span::AgentSpanRow;
+use strowger_model::call::LegRole;
+use strowger_model::conversation::Medium;
+use strowger_model::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
+use strowger_model::ids::AgentId;
+use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::site::{Script, Site};
+use strowger_model::statistics::tally::{Fact, QUARTER_MS, StatsCounters, Subject};
+use strowger_model::time::TimeMs;
 
 use super::history::{Shift, WRAP_MS};
 

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use strowger_core::acd::wait_reason::WaitReason;
-use strowger_core::call::hangup_prompt::HangupPrompt;
-use strowger_core::crm::CaseContent;
-use strowger_core::crm::case::{CaseOwner, CaseState};
-use strowger_core::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::wait_reason::WaitReason;
+use strowger_model::call::hangup_prompt::HangupPrompt;
+use strowger_model::crm::CaseContent;
+use strowger_model::crm::case::{CaseOwner, CaseState};
+use strowger_model::demo::{SyntheticCall, SyntheticDetails, SyntheticLead};
+use strowger_model::time::TimeMs;
 
 use super::company::{CITIES, Company, PRODUCTS};
 

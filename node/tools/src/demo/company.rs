@@ -472,7 +472,7 @@ async fn send(
 mod tests {
     use std::collections::BTreeSet;
 
-    use strowger_core::ids::KindName;
+    use strowger_model::ids::KindName;
 
     use super::*;
     use crate::demo::site::DemoSite;

@@ -12,11 +12,11 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use strowger_api::ops;
-use strowger_core::demo::{SyntheticCall, SyntheticDay};
-use strowger_core::ids::{AgentId, CallId};
-use strowger_core::site::Site;
-use strowger_core::statistics::tally::QUARTER_MS;
-use strowger_core::time::TimeMs;
+use strowger_model::demo::{SyntheticCall, SyntheticDay};
+use strowger_model::ids::{AgentId, CallId};
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::QUARTER_MS;
+use strowger_model::time::TimeMs;
 
 use super::activity;
 use super::business::Business;

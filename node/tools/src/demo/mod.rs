@@ -52,7 +52,7 @@ use folder::DemoDir;
 use nodes::Nodes;
 pub use nodes::update_pid_file;
 use site::DemoSite;
-use strowger_core::conversation::Medium;
+use strowger_model::conversation::Medium;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime;
 use strowger_supervisor::task;

@@ -5,9 +5,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
-use strowger_core::demo::SyntheticCall;
-use strowger_core::quality::{Contact, Origin, ReviewAction, ReviewRequest};
-use strowger_core::transcript::{Speaker, Utterance};
+use strowger_model::demo::SyntheticCall;
+use strowger_model::quality::{Contact, Origin, ReviewAction, ReviewRequest};
+use strowger_model::transcript::{Speaker, Utterance};
 
 /// The caller's turns, which are also the script of the training scenario.
 pub(super) const CALLER_1: &[u8] = include_bytes!("../../../demo/caller-1.wav");

@@ -12,8 +12,8 @@ use std::path::{Component, Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strowger_api::{Problem, SiteChange, SiteUpload, ops};
-use strowger_core::ids::Extension;
-use strowger_core::site::{Script, Target};
+use strowger_model::ids::Extension;
+use strowger_model::site::{Script, Target};
 use strowger_platform::fault::{Exit, OperatorError, code};
 use strowger_site::{ParsedSite, files, read};
 
@@ -285,7 +285,7 @@ mod tests {
         for agent in ["a1", "a2", "a3", "a4", "a5"] {
             assert!(
                 site.agents
-                    .contains_key(&strowger_core::ids::AgentId::from(agent)),
+                    .contains_key(&strowger_model::ids::AgentId::from(agent)),
                 "{agent}"
             );
         }

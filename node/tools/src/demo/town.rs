@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::ids::TrunkName;
+use strowger_model::ids::TrunkName;
 use strowger_sip::endpoint::IncomingInvite;
 use strowger_sip::phone::Phone;
 use tokio::task::JoinSet;

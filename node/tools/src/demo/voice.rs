@@ -7,8 +7,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use strowger_core::codec::Codec;
 use strowger_media::{Clip, Law, Tone};
+use strowger_model::codec::Codec;
 use strowger_sip::sdp::{Direction, LocalMedia, NegotiatedMedia, SrtpPolicy};
 use strowger_supervisor::task;
 use tokio::net::UdpSocket;

@@ -9,7 +9,7 @@ use std::{fmt, io};
 
 use nix::sys::resource::{Resource, getrlimit};
 use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
-use strowger_core::cluster::host::DiskStatus;
+use strowger_model::cluster::host::DiskStatus;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::DiskSpace;
 use strowger_platform::fault::{OperatorError, code};

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use file::NodeFile;
 pub use moving::{MoveOptions, relocate};
 use strowger_cluster::identity::Identity;
-use strowger_core::cluster::zone;
+use strowger_model::cluster::zone;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::OperatorError;

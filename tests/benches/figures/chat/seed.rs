@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use strowger_cluster::log_copy::LogEntry;
 use strowger_cluster::offline::{AsOf, RawStore, Replay};
-use strowger_core::conversation::{
+use strowger_engine::ExchangeMachine;
+use strowger_kit::rows::Recorder;
+use strowger_model::command::Command;
+use strowger_model::command::codec::encode_command;
+use strowger_model::conversation::{
     ConversationAction, ConversationChange, ConversationParty, InboundMessage, MessageContent,
 };
-use strowger_core::ports::{EntryMeta, Machine, Proposal, RequestId, Rows, RowsRead, Table};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::{ExchangeMachine, SharedState};
-use strowger_kit::rows::Recorder;
+use strowger_model::ports::{EntryMeta, Machine, Proposal, RequestId, Rows, RowsRead, Table};
+use strowger_state::SharedState;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 

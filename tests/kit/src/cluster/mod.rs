@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use strowger_cluster::{Cluster, ClusterConfig, OpenError, Role, identity};
-use strowger_core::ports::{
+use strowger_model::ports::{
     EntryMeta, Machine, Outcome, Proposal, Proposer, Rows, RowsRead, Table,
 };
 

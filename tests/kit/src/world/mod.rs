@@ -12,27 +12,28 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use strowger_core::acd::agent::AgentState;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
-use strowger_core::call::rules::join::OtherLeg;
-use strowger_core::call::{
+use strowger_model::acd::agent::AgentState;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
+use strowger_model::call::{
     CallRow, Caller, Cause, FlowRef, LegRole, LegRow, ObservedLegState, Transport,
 };
-use strowger_core::cluster::host::AddressBarReason;
-use strowger_core::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
-use strowger_core::ivr::speech::Announcement;
-use strowger_core::operations::event::EventRow;
-use strowger_core::pbx::registration::{ContactRequest, Register};
-use strowger_core::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::command::{
+use strowger_model::cluster::host::AddressBarReason;
+use strowger_model::command::codec::{decode_command, decode_reply, encode_command};
+use strowger_model::command::{
     Action, CallArrived, Command, CrmChange, Observation, Rejection, Reply, SiteApply, TaskChange,
 };
-use strowger_core::state::engine::machine::{decode_command, decode_reply, encode_command};
-use strowger_core::state::{State, Wake, decode_row};
-use strowger_core::statistics::counted::OutcomeCounters;
-use strowger_core::statistics::tally::{StatsCounters, Subject, interval_quarter, stats_key};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, NodeId, TrunkName};
+use strowger_model::ivr::speech::Announcement;
+use strowger_model::operations::event::EventRow;
+use strowger_model::pbx::registration::{ContactRequest, Register};
+use strowger_model::ports::{EntryMeta, Proposal, RequestId, RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::tally::{StatsCounters, Subject, interval_quarter, stats_key};
+use strowger_state::{State, Wake};
 
 pub use self::observed::*;
 use self::reference::Before;
@@ -169,7 +170,7 @@ impl World {
         for node in 1..=3 {
             world.node_up(node, 1);
         }
-        let level = strowger_core::state::FEATURE_LEVEL;
+        let level = strowger_model::ports::FEATURE_LEVEL;
         world.propose(Command::Raise { level });
         assert_eq!(world.apply_site(site, 0), Reply::Site { version: 1 });
         world
@@ -221,7 +222,7 @@ impl World {
                 state
                     .meta
                     .clock
-                    .stamp_of(strowger_core::time::TimeMs(self.now))
+                    .stamp_of(strowger_model::time::TimeMs(self.now))
             }),
         };
         let before = (self.check_every > 0).then(|| self.state(Before::of));
@@ -259,7 +260,7 @@ impl World {
             incarnation,
             address: IpAddr::from([127, 0, 2, u8::try_from(node).unwrap_or(0)]),
             version: "0.1.0".to_string(),
-            level: strowger_core::state::FEATURE_LEVEL,
+            level: strowger_model::ports::FEATURE_LEVEL,
             witness: false,
         })
     }

@@ -1,8 +1,8 @@
 //! The reports of phones and trunks that a call gets.
 
-use strowger_core::call::{Cause, Codec};
-use strowger_core::ids::LegId;
-use strowger_core::state::command::Observation;
+use strowger_model::call::{Cause, Codec};
+use strowger_model::command::Observation;
+use strowger_model::ids::LegId;
 
 pub fn answered(leg: LegId) -> Observation {
     Observation::LegAnswered {

@@ -7,15 +7,15 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
-use strowger_core::acd::callback::{CallbackRow, CallbackState};
-use strowger_core::acd::skill::SkillRule;
-use strowger_core::call::stage::{Bridged, Stage};
-use strowger_core::call::{CallRow, LegRole, SkippedAgent};
-use strowger_core::ids::{AgentId, CallId, LegId, QueueName, TenantId};
-use strowger_core::pbx::business_hours::WEEK_MS;
-use strowger_core::site::{AgentSpec, CallbackOrder, QueueSpec, Site, Strategy};
-use strowger_core::state::State;
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::acd::callback::{CallbackRow, CallbackState};
+use strowger_model::acd::skill::SkillRule;
+use strowger_model::call::stage::{Bridged, Stage};
+use strowger_model::call::{CallRow, LegRole, SkippedAgent};
+use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantId};
+use strowger_model::pbx::business_hours::WEEK_MS;
+use strowger_model::site::{AgentSpec, CallbackOrder, QueueSpec, Site, Strategy};
+use strowger_state::State;
 
 type Key = (TenantId, AgentId);
 

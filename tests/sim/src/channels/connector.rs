@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::connector::Driver;
-use strowger_core::conversation::sms::SmsChange;
-use strowger_core::conversation::{
+use strowger_model::command::Reply;
+use strowger_model::conversation::sms::SmsChange;
+use strowger_model::conversation::{
     ConversationChange as Change, ConversationReply, FailedRecipient, Medium, MessageId,
     SendResult, read,
 };
-use strowger_core::ids::AccountId;
-use strowger_core::state::command::Reply;
+use strowger_model::ids::AccountId;
 use tokio::time::sleep;
 
 use crate::node::Lived;

@@ -1,13 +1,14 @@
 //! What agents and supervisors do with conversations. They see one node's rows, which may be stale.
 
-use strowger_core::conversation::{
+use strowger_model::command::{self, Command};
+use strowger_model::conversation::{
     Attachment, AttachmentRow, ConversationAction as Action, ConversationChange as Change,
     ConversationRow, Medium, MessageContent, MessageSender, OutboundMessage, read,
 };
-use strowger_core::ids::BlobId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::command::{self, Command};
-use strowger_core::state::{State, decode_row};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::BlobId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::State;
 
 use super::providers::{COPIED, party};
 use crate::customers::site;

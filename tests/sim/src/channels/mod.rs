@@ -6,12 +6,12 @@ mod desktop;
 mod presence;
 pub mod providers;
 
-use strowger_core::conversation::sms::SmsChange;
-use strowger_core::conversation::{ConversationChange, Medium};
-use strowger_core::ids::AccountId;
-use strowger_core::site::{AccountSpec, Site};
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
+use strowger_model::command::Command;
+use strowger_model::conversation::sms::SmsChange;
+use strowger_model::conversation::{ConversationChange, Medium};
+use strowger_model::ids::AccountId;
+use strowger_model::site::{AccountSpec, Site};
+use strowger_state::State;
 
 use crate::operators::change_site;
 use crate::site::tenant;

@@ -1,8 +1,8 @@
 //! The presence monitor's commands: inboxes and chat visitors disconnect and return.
 
-use strowger_core::conversation::ConversationChange;
-use strowger_core::limits::CONVERSATION_BATCH;
-use strowger_core::state::State;
+use strowger_model::conversation::ConversationChange;
+use strowger_model::limits::CONVERSATION_BATCH;
+use strowger_state::State;
 
 use crate::world::World;
 

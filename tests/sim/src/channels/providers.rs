@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     ConversationChange, ConversationParty, InboundMessage, InboundRouting, Medium, MessageContent,
     MessageId, SendResult,
 };
-use strowger_core::ids::AccountId;
-use strowger_core::state::State;
+use strowger_model::ids::AccountId;
+use strowger_state::State;
 
 use super::{MEDIA, account};
 use crate::customers::site;

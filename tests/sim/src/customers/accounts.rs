@@ -4,21 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::DeserializeOwned;
-use strowger_core::call::Cause;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::case::{CaseList, CaseSearch, find_cases};
-use strowger_core::crm::case_sum::CaseSumRow;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::segmentation::{
+use strowger_model::call::Cause;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::case::{CaseList, CaseSearch, find_cases};
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::segmentation::{
     ProfileCounts, SegmentationRules, read_segmentation, total_counts,
 };
-use strowger_core::crm::{Case, Channel, Customer, Interaction};
-use strowger_core::ids::{CallId, CampaignName, InteractionId, KindName, QueueName};
-use strowger_core::number::E164;
-use strowger_core::outbound::campaign::TaskCounts;
-use strowger_core::outbound::task::{Attempt, Task, keys, read_opt_out, tasks_by_index};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::{Deadline, State, decode_row};
+use strowger_model::crm::{Case, Channel, Customer, Interaction};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, CampaignName, InteractionId, KindName, QueueName};
+use strowger_model::number::E164;
+use strowger_model::outbound::campaign::TaskCounts;
+use strowger_model::outbound::task::{Attempt, Task, keys, read_opt_out, tasks_by_index};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::State;
 
 use super::books::{Books, Broken, is_outside};
 use super::{attribution, imports, site, sorting};

@@ -1,9 +1,9 @@
 //! Transfers between agents and outcomes set by an integration, and the check that every agent is attributed.
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::state::State;
-use strowger_core::state::command::{Action, Command};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::command::{Action, Command};
+use strowger_state::State;
 
 use super::site::OUTCOMES;
 use crate::site::tenant;

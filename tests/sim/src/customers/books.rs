@@ -3,19 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::ids::{CallId, CustomerId, TaskId};
-use strowger_core::number::E164;
-use strowger_core::outbound::compliance::PredictiveCallStatus;
-use strowger_core::outbound::task::CallTask;
-use strowger_core::ports::Proposal;
-use strowger_core::state::State;
-use strowger_core::state::command::{
-    Command, CrmChange, Reply, TaskChange, TaskReply, WrapUpSubmission,
-};
-use strowger_core::state::engine::machine::{decode_command, decode_reply};
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::command::codec::{decode_command, decode_reply};
+use strowger_model::command::{Command, CrmChange, Reply, TaskChange, TaskReply, WrapUpSubmission};
+use strowger_model::ids::{CallId, CustomerId, TaskId};
+use strowger_model::number::E164;
+use strowger_model::outbound::compliance::PredictiveCallStatus;
+use strowger_model::outbound::task::CallTask;
+use strowger_model::ports::Proposal;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::{leads, site};
 use crate::carrier::{Carrier, is_refundable};

@@ -1,10 +1,10 @@
 //! Case actions, whose jobs are completed, failed and retried by racing runners on any node.
 
-use strowger_core::crm::case::{Case, CaseAction, CaseEffect, CaseOwner, CaseState, CaseTrigger};
-use strowger_core::operations::job::{Job, JobChange, JobState, JobStatus};
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, CrmChange};
+use strowger_model::command::{Command, CrmChange};
+use strowger_model::crm::case::{Case, CaseAction, CaseEffect, CaseOwner, CaseState, CaseTrigger};
+use strowger_model::operations::job::{Job, JobChange, JobState, JobStatus};
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
 
 use super::accounts::all;
 use super::{site, work};

@@ -1,15 +1,15 @@
 //! Mistaken imports and their undo. Each import tags its rows with its id, by which the checks recognise them.
 
-use strowger_core::crm::history::versions;
-use strowger_core::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{
+use strowger_model::command::CrmChange;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::history::versions;
+use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
+use strowger_model::crm::{
     Customer, HistorySubject, Profile, Version, VersionContent, WrittenBy, keys,
 };
-use strowger_core::outbound::task::OptOut;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::command::CrmChange;
-use strowger_core::state::decode_row;
+use strowger_model::encoding::decode_row;
+use strowger_model::outbound::task::OptOut;
+use strowger_model::ports::{RowsRead, Table};
 
 use super::accounts::all;
 use super::books::Books;

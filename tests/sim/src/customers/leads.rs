@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::{CallId, ListId, TaskId};
-use strowger_core::number::E164;
-use strowger_core::outbound::dial_result::DialResult;
-use strowger_core::outbound::list::{ListCounts, RecycleFilter};
-use strowger_core::outbound::task::{CallTask, NewTask, Task};
-use strowger_core::site::{DiallingMode, Retry, Site};
-use strowger_core::state::State;
-use strowger_core::state::command::{
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::{
     LeadAction, LeadBatch, ListChange, ListExpiry, ListSettings, NewLead, NewOptOut, TaskChange,
 };
+use strowger_model::ids::{CallId, ListId, TaskId};
+use strowger_model::number::E164;
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::outbound::list::{ListCounts, RecycleFilter};
+use strowger_model::outbound::task::{CallTask, NewTask, Task};
+use strowger_model::site::{DiallingMode, Retry, Site};
+use strowger_state::State;
 
 use super::books::is_outside;
 use super::site;

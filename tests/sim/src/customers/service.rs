@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::crm::case::appointment::{
+use strowger_model::command::CrmChange;
+use strowger_model::crm::case::appointment::{
     AppointmentChange, AppointmentSlot, StationSpec, station_bookings,
 };
-use strowger_core::crm::case::{CaseList, CaseSearch, SlaDuration, find_cases};
-use strowger_core::crm::{Case, FieldSpec, FieldType};
-use strowger_core::desktop::notes::FieldSkipReason;
-use strowger_core::ids::QueueName;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::state::command::CrmChange;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::case::{CaseList, CaseSearch, SlaDuration, find_cases};
+use strowger_model::crm::{Case, FieldSpec, FieldType};
+use strowger_model::desktop::notes::FieldSkipReason;
+use strowger_model::ids::QueueName;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::site::FORCED;
 use crate::site::tenant;

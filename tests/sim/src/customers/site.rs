@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::crm::Profile;
-use strowger_core::crm::case::{CaseOwner, CaseSpec, CaseStep, SlaDuration};
-use strowger_core::crm::formula::Formula;
-use strowger_core::ids::{CustomerId, Extension, KindName, QueueName, TrunkName};
-use strowger_core::number::E164;
-use strowger_core::pbx::business_hours::{HoursSpec, OpenTimes};
-use strowger_core::site::{
+use strowger_model::crm::Profile;
+use strowger_model::crm::case::{CaseOwner, CaseSpec, CaseStep, SlaDuration};
+use strowger_model::crm::formula::Formula;
+use strowger_model::ids::{CustomerId, Extension, KindName, QueueName, TrunkName};
+use strowger_model::number::E164;
+use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes};
+use strowger_model::site::{
     CampaignSpec, DiallingMode, ExtensionSpec, OutcomeRule, Retry, SegmentSpec, Site, TrunkSpec,
     ValueForm, ValueSpec,
 };
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 
 use crate::REST_MAX;
 use crate::plan::Plan;

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandClient;
-use strowger_core::crm::segmentation::{
+use strowger_model::command::{Command, CrmChange};
+use strowger_model::crm::segmentation::{
     SegmentationBatch, SegmentationRound, SegmentationRules, SegmentationStep, ThresholdScan,
     applied_index, read_segmentation,
 };
-use strowger_core::crm::{keys, last_import};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::state::command::{Command, CrmChange};
-use strowger_core::time::TimeMs;
+use strowger_model::crm::{keys, last_import};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use crate::disk::Disk;
 use crate::node::Lived;

@@ -4,22 +4,22 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::crm::case::{
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::command::{
+    Command, CrmChange, ImportBatch, NewOptOut, Reply, TaskChange, WrapUpSubmission,
+};
+use strowger_model::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseSearch, CaseState, CaseStepTarget, NewCase,
     find_cases,
 };
-use strowger_core::crm::lead::LeadInput;
-use strowger_core::crm::{OfferResult, Profile};
-use strowger_core::desktop::rules::outcomes::read_cdr;
-use strowger_core::ids::{AgentId, CallId};
-use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
-use strowger_core::outbound::task::{NewTask, keys, tasks_by_index};
-use strowger_core::state::State;
-use strowger_core::state::command::{
-    Command, CrmChange, ImportBatch, NewOptOut, Reply, TaskChange, WrapUpSubmission,
-};
-use strowger_core::time::TimeMs;
+use strowger_model::crm::lead::LeadInput;
+use strowger_model::crm::{OfferResult, Profile};
+use strowger_model::ids::{AgentId, CallId};
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::outbound::task::{NewTask, keys, tasks_by_index};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::{accounts, imports, leads, site};
 use crate::chance::Chance;

@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_core::call::CallRow;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::reconcile::{
+use strowger_engine::ExchangeMachine;
+use strowger_model::call::CallRow;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::reconcile::{
     Audio, CallObserved, Effect, LegObserved, LegPhase, reconcile_plan,
 };
-use strowger_core::crm::Interaction;
-use strowger_core::ids::LegId;
-use strowger_core::operations::event::EventRow;
-use strowger_core::ports::{EntryMeta, Machine, Proposal, RowsRead, Table};
-use strowger_core::state::engine::machine::decode_reply;
-use strowger_core::state::{ExchangeMachine, SharedState, Wake, WakeSink, decode_row};
-use strowger_core::statistics::tally::{StatsCounters, StatsRow};
+use strowger_model::command::codec::decode_reply;
+use strowger_model::crm::Interaction;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::LegId;
+use strowger_model::operations::event::EventRow;
+use strowger_model::ports::{EntryMeta, Machine, Proposal, RowsRead, Table};
+use strowger_model::statistics::tally::{StatsCounters, StatsRow};
+use strowger_state::{SharedState, Wake, WakeSink};
 
 use super::names::Names;
 use crate::disk::Disk;
@@ -126,9 +128,9 @@ fn event(bytes: &[u8]) -> Option<Value> {
     let row: EventRow = decode_row(bytes)?;
     let fields = row.fields.iter().map(|(name, value)| {
         let value = match value {
-            strowger_core::operations::event::Value::Text(text) => Value::from(text.as_str()),
-            strowger_core::operations::event::Value::Number(number) => Value::from(*number),
-            strowger_core::operations::event::Value::Absent => Value::Null,
+            strowger_model::operations::event::Value::Text(text) => Value::from(text.as_str()),
+            strowger_model::operations::event::Value::Number(number) => Value::from(*number),
+            strowger_model::operations::event::Value::Absent => Value::Null,
         };
         (name.clone(), value)
     });

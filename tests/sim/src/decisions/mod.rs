@@ -16,9 +16,9 @@ mod names;
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use strowger_core::ports::{EntryMeta, Proposal, RequestId};
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::machine::{decode_command, encode_command};
+use strowger_model::command::Command;
+use strowger_model::command::codec::{decode_command, encode_command};
+use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 
 use self::decide::Core;
 
@@ -31,7 +31,7 @@ const TOLD: usize = 12;
 pub type Log = Vec<(EntryMeta, Vec<Proposal>)>;
 
 /// The log that the core's own tests keep.
-const GOLDEN: &str = include_str!("../../../../actors/core/tests/centre/golden-1.log");
+const GOLDEN: &str = include_str!("../../../../actors/engine/tests/centre/golden-1.log");
 
 /// The log that the core's own tests keep.
 ///

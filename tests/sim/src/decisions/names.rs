@@ -72,7 +72,7 @@ impl Names {
                 let Some(id) = number.and_then(|number: usize| self.ids.get(number)) else {
                     break;
                 };
-                let id = strowger_core::ids::CallId(*id).to_string();
+                let id = strowger_model::ids::CallId(*id).to_string();
                 let id = id.strip_prefix("call_").unwrap_or_default();
                 text.replace_range(at + prefix.len()..at + mark.len() + digits, id);
             }
@@ -130,7 +130,7 @@ fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usi
                     let begin = from + at + prefix.len();
                     from = begin;
                     let digits = text.get(begin..begin + WIDTH).unwrap_or_default();
-                    let id = format!("call_{digits}").parse::<strowger_core::ids::CallId>();
+                    let id = format!("call_{digits}").parse::<strowger_model::ids::CallId>();
                     let known = id.ok().filter(|_| digits.len() == WIDTH);
                     if let Some(number) = known.and_then(|id| name(id.0)) {
                         text.replace_range(begin..begin + WIDTH, &format!("#{number}"));
@@ -154,7 +154,7 @@ pub fn read_hex(digits: &str) -> Option<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::ids::{CallId, LegId};
+    use strowger_model::ids::{CallId, LegId};
 
     use super::*;
 

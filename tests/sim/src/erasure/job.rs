@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use strowger_core::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
-use strowger_core::crm::{EraseBatch, ErasureMatch, ErasureRow};
-use strowger_core::ids::NodeId;
-use strowger_core::limits::ERASED_AT_ONCE;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::State;
-use strowger_core::state::command::{Command, CrmChange};
+use strowger_model::command::{Command, CrmChange};
+use strowger_model::crm::{EraseBatch, ErasureMatch, ErasureRow};
+use strowger_model::ids::NodeId;
+use strowger_model::limits::ERASED_AT_ONCE;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_state::State;
+use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 
 use crate::customers::work::of_crm;
 use crate::disk::Disk;

@@ -1,7 +1,7 @@
 //! Finds a person in raw bytes. It knows no row type, so new tables and fields are covered as they are added.
 
 use memchr::memmem::Finder;
-use strowger_core::ports::Table;
+use strowger_model::ports::Table;
 
 use crate::customers::site;
 use crate::disk::Disk;
@@ -50,7 +50,7 @@ impl Markers {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::state::encode_row;
+    use strowger_model::encoding::encode_row;
 
     use super::*;
 

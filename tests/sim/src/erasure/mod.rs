@@ -5,11 +5,12 @@
 pub mod job;
 mod markers;
 
-use strowger_core::crm::EraseRequest;
-use strowger_core::ids::ErasureId;
-use strowger_core::security::access::Author;
-use strowger_core::state::command::{AuthoredCommand, Command, CrmChange, Reply};
-use strowger_core::state::{FEATURE_LEVEL, State};
+use strowger_model::command::{AuthoredCommand, Command, CrmChange, Reply};
+use strowger_model::crm::EraseRequest;
+use strowger_model::ids::ErasureId;
+use strowger_model::ports::FEATURE_LEVEL;
+use strowger_model::security::access::Author;
+use strowger_state::State;
 
 use self::markers::Markers;
 use crate::customers::site;

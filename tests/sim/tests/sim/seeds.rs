@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use strowger_core::state::FEATURE_LEVEL;
+use strowger_model::ports::FEATURE_LEVEL;
 use strowger_sim::{Outcome, Plan, run};
 
 /// A short run, also for an unoptimised build: less than a minute with faults.

@@ -1,13 +1,13 @@
 //! The standard reports on customers, records, cases and leads.
 
-use strowger_core::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
-use strowger_core::crm::interaction::OnSiteVisit;
-use strowger_core::crm::{Direction, keys};
-use strowger_core::demo::{DOMAIN, SyntheticDay, SyntheticLead};
-use strowger_core::outbound::task::NewTask;
-use strowger_core::ports::Table;
-use strowger_core::site::CampaignSpec;
-use strowger_core::state::command::TaskChange;
+use strowger_model::command::TaskChange;
+use strowger_model::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
+use strowger_model::crm::interaction::OnSiteVisit;
+use strowger_model::crm::{Direction, keys};
+use strowger_model::demo::{DOMAIN, SyntheticDay, SyntheticLead};
+use strowger_model::outbound::task::NewTask;
+use strowger_model::ports::Table;
+use strowger_model::site::CampaignSpec;
 
 use super::*;
 use crate::search::{Collection, Query, SearchIndex};

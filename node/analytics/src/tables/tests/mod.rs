@@ -10,19 +10,19 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
-use strowger_core::call::Cause;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::crm::formula::Formula;
-use strowger_core::crm::{FieldSpec, FieldType, KindSpec, Profile, RecordContent};
-use strowger_core::ids::{BlobId, CallId};
-use strowger_core::ivr::flow::MenuAnswer;
-use strowger_core::site::{
+use strowger_kit::world::{BEGIN, World, tenant};
+use strowger_model::call::Cause;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::command::{Action, Command, CrmChange, Observation, Reply};
+use strowger_model::crm::formula::Formula;
+use strowger_model::crm::{FieldSpec, FieldType, KindSpec, Profile, RecordContent};
+use strowger_model::ids::{BlobId, CallId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::site::{
     CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget, NumberSpec, Prompt, Script, SegmentSpec,
     Site, Target,
 };
-use strowger_core::state::command::{Action, Command, CrmChange, Observation, Reply};
-use strowger_core::time::TimeMs;
-use strowger_kit::world::{BEGIN, World, tenant};
+use strowger_model::time::TimeMs;
 
 use crate::query::{Job, execute_on};
 use crate::sqlite::backfill;

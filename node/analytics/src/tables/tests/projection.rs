@@ -1,13 +1,13 @@
 //! The tables agree with their declarations and with the statistics, and follow merges.
 
-use strowger_core::conversation::{
+use strowger_kit::world::held;
+use strowger_model::conversation::{
     ConversationAction, ConversationChange, ConversationParty, InboundMessage, Medium,
     MessageContent,
 };
-use strowger_core::limits::DAY_MS;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::AccountSpec;
-use strowger_kit::world::held;
+use strowger_model::limits::DAY_MS;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::AccountSpec;
 
 use super::*;
 use crate::tables::{Projector, SOURCES, Type, Value, dependents, is_projected};

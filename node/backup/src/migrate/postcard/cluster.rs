@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize, Serializer};
-use strowger_core::cluster::host::HostReport;
+use strowger_model::cluster::host::HostReport;
 
 fn as_empty_map<T, S: Serializer>(_: &T, serializer: S) -> Result<S::Ok, S::Error> {
     BTreeMap::<u64, ()>::new().serialize(serializer)

@@ -70,7 +70,7 @@ pub fn user_commands(entry: &[u8]) -> Result<usize, String> {
 }
 
 /// Decodes one chunk of a backup into stored keys and values.
-pub fn chunk(bytes: &[u8]) -> Result<Vec<strowger_core::ports::Row>, String> {
+pub fn chunk(bytes: &[u8]) -> Result<Vec<strowger_model::ports::Row>, String> {
     let (_family, rows): (u32, _) = decode(bytes)?;
     Ok(rows)
 }

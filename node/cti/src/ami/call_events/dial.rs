@@ -1,6 +1,6 @@
 //! What Asterisk reports while it dials a channel: dial events, changes of identity, and the variables of Dial().
 
-use strowger_core::call::LegRole;
+use strowger_model::call::LegRole;
 
 use super::{Transition, agent_event, application, dial_status, missing, set_variable};
 use crate::ami::channel::{Channel, ChannelState, live_channels};

@@ -1,7 +1,7 @@
 //! The parties that an Originate names.
 
-use strowger_core::ids::Extension;
-use strowger_core::site::{Site, Target};
+use strowger_model::ids::Extension;
+use strowger_model::site::{Site, Target};
 
 use crate::ami::channel::endpoint_in;
 use crate::ami::message::Request;

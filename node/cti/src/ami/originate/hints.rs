@@ -1,7 +1,7 @@
 //! The optional parts of an Originate. One that cannot be used is dropped, and never fails the call.
 
-use strowger_core::call::data::{Variables, is_reserved, is_valid_name, is_valid_value};
-use strowger_core::limits::CALL_VARIABLES;
+use strowger_model::call::data::{Variables, is_reserved, is_valid_name, is_valid_value};
+use strowger_model::limits::CALL_VARIABLES;
 
 use crate::ami::call_actions::stored_name;
 use crate::ami::channel::{ACCOUNT_CODE, CHANNEL_ID};

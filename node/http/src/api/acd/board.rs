@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
 use strowger_api::ops::{BoardQuery, LiveQuery};
-use strowger_core::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_service::error::ApiError;
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Reader;

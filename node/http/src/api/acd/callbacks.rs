@@ -3,8 +3,8 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::CallId;
-use strowger_core::state::command::{Action, Command};
+use strowger_model::command::{Action, Command};
+use strowger_model::ids::CallId;
 use strowger_service::error::ApiError;
 use strowger_service::idempotency;
 use strowger_service::named::JsonResult;

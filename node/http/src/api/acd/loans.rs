@@ -3,9 +3,9 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::ids::{AgentId, QueueName};
-use strowger_core::state::command::Command;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::command::Command;
+use strowger_model::ids::{AgentId, QueueName};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;

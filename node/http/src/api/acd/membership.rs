@@ -1,9 +1,9 @@
 //! The commands for per-queue login, pause, penalty and counter reset.
 
 use strowger_api as api;
-use strowger_core::acd::membership::{MemberLabels, MembershipChange, QueueLogin};
-use strowger_core::ids::QueueName;
-use strowger_core::state::command::Action;
+use strowger_model::acd::membership::{MemberLabels, MembershipChange, QueueLogin};
+use strowger_model::command::Action;
+use strowger_model::ids::QueueName;
 use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;

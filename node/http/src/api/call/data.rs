@@ -1,8 +1,8 @@
 //! Validates the call data in commands.
 
 use strowger_api::Action;
-use strowger_core::call::data::{NAME_BYTES, is_reserved, is_valid_name, is_valid_value};
-use strowger_core::limits::{CALL_VARIABLES, LOOK_UP_VALUE_BYTES};
+use strowger_model::call::data::{NAME_BYTES, is_reserved, is_valid_name, is_valid_value};
+use strowger_model::limits::{CALL_VARIABLES, LOOK_UP_VALUE_BYTES};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 

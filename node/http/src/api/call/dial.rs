@@ -2,12 +2,12 @@
 
 use axum::Json;
 use strowger_api::{CommandOutcome, NewCall};
-use strowger_core::call::{Caller, Cause};
-use strowger_core::ids::{Extension, TenantId};
-use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, Dial, Reply};
 use strowger_dialplan::directory::called_e164;
+use strowger_model::call::{Caller, Cause};
+use strowger_model::command::{Command, Dial, Reply};
+use strowger_model::ids::{Extension, TenantId};
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::ApiError;

@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use strowger_core::call::control::{DTMF_PAUSE, DtmfSequence};
-use strowger_core::ivr::speech::DtmfDigit;
+use strowger_model::call::control::{DTMF_PAUSE, DtmfSequence};
+use strowger_model::ivr::speech::DtmfDigit;
 use strowger_service::error::ApiError;
 
 const DIGITS: RangeInclusive<usize> = 1..=64;

@@ -1,7 +1,7 @@
 //! Authorises and normalises transfer and consult commands.
 
 use strowger_api as api;
-use strowger_core::state::command::Rejection;
+use strowger_model::command::Rejection;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 

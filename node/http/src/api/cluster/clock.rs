@@ -2,7 +2,7 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::state::command::Command;
+use strowger_model::command::Command;
 use strowger_service::commit::wait_applied;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Bypass, Unscoped};

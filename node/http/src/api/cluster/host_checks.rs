@@ -8,8 +8,8 @@ use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::{Flag, Operation};
-use strowger_core::cluster::host::AddressBarReason;
-use strowger_core::site::{FailoverMode, Site};
+use strowger_model::cluster::host::AddressBarReason;
+use strowger_model::site::{FailoverMode, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
@@ -64,7 +64,7 @@ pub(crate) async fn check_service_addresses(
                 if site.is_routed(*address) {
                     fault.next += ", or list only the other addresses in routed_networks";
                 } else if state
-                    .service_address_error(*address, strowger_core::site::FailoverMode::Reinvite)
+                    .service_address_error(*address, strowger_model::site::FailoverMode::Reinvite)
                     .is_none()
                 {
                     fault.next +=

@@ -14,8 +14,8 @@ use strowger_channels::limits::{
     CONCURRENT_REQUESTS, REQUEST_BURST, REQUEST_BYTES, REQUESTS_PER_SECOND,
 };
 use strowger_channels::messenger::{NewMessage, Receipt};
-use strowger_core::conversation::Medium;
-use strowger_core::ids::AccountId;
+use strowger_model::conversation::Medium;
+use strowger_model::ids::AccountId;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::rate_limit::Buckets;
 use strowger_platform::secrets::{secret_hash, verify_secret};

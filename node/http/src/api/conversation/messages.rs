@@ -4,15 +4,15 @@ use axum::extract::{Path, Query};
 use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::MessageQuery;
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     AttachmentRow, ConversationAction as Action, ConversationParty, ConversationRow, MailEnvelope,
     Medium, MessageContent, MessageSender, OutboundMessage, read,
 };
-use strowger_core::crm::field::is_email;
-use strowger_core::crm::{Case, Customer};
-use strowger_core::ids::{AccountId, CustomerId, QueueName};
-use strowger_core::limits::ATTACHMENTS;
-use strowger_core::site::Site;
+use strowger_model::crm::field::is_email;
+use strowger_model::crm::{Case, Customer};
+use strowger_model::ids::{AccountId, CustomerId, QueueName};
+use strowger_model::limits::ATTACHMENTS;
+use strowger_model::site::Site;
 use strowger_platform::masking::MaskExempt;
 use strowger_service::conversation;
 use strowger_service::crm::customers::{non_blank, parse_number};

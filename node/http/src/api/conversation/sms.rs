@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use strowger_channels::sms::callback::Callback;
-use strowger_core::site::SmsProtocol;
+use strowger_model::site::SmsProtocol;
 use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 

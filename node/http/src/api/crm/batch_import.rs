@@ -9,12 +9,12 @@ use std::vec::IntoIter;
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::crm::{PastContact, Profile, RecordContent, RejectedRow};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::limits as core_limits;
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
-use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
+use strowger_model::command::{Command, CrmChange, ImportBatch, Reply};
+use strowger_model::crm::{PastContact, Profile, RecordContent, RejectedRow};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::limits as core_limits;
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
 use strowger_service::commit::commit;
 use strowger_service::crm::customers::{invalid_body, propose, read_blocking};
 use strowger_service::error::ApiError;

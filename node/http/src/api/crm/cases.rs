@@ -10,17 +10,17 @@ use axum::extract::{Path, Query};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
-use strowger_core::crm::case::{
+use strowger_dialplan::phone;
+use strowger_model::command::CrmChange;
+use strowger_model::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget,
     CountBy, NOBODY, NewCase, PLACE_BYTES, SlaDuration,
 };
-use strowger_core::crm::{Case, CaseSpec, HistorySubject};
-use strowger_core::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
-use strowger_core::limits::DAY_MS;
-use strowger_core::site::Site;
-use strowger_core::state::command::CrmChange;
-use strowger_core::time::TimeMs;
-use strowger_dialplan::phone;
+use strowger_model::crm::{Case, CaseSpec, HistorySubject};
+use strowger_model::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
+use strowger_model::limits::DAY_MS;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::Mask;
 use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, resolve_client};
 use strowger_service::crm::fields;

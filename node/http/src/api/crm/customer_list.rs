@@ -8,14 +8,14 @@ use axum::extract::Query;
 use strowger_analytics::search::SearchIndex;
 use strowger_api as api;
 use strowger_api::ops::CustomerQuery;
-use strowger_core::crm::Customer;
-use strowger_core::crm::field::is_email;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::crm::rules::customers::{customers_by_number, read_customer};
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::number::E164;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
+use strowger_model::crm::Customer;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
+use strowger_model::crm::field::is_email;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
 use strowger_service::crm::customer_filter::CustomerFilter;
 use strowger_service::crm::customers::{
     invalid_body, page_limit, parse_number, read_blocking, tenant_and_site,

@@ -8,17 +8,17 @@ use axum::extract::Query;
 use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::{FunnelQuery, SegmentTestQuery};
-use strowger_core::crm::facts::{CASE, CONTACT, TASK};
-use strowger_core::crm::formula::{Formula, FormulaSchema, Type, ZonedClock};
-use strowger_core::crm::segmentation::{
+use strowger_model::crm::facts::{CASE, CONTACT, TASK};
+use strowger_model::crm::formula::{Formula, FormulaSchema, Type, ZonedClock};
+use strowger_model::crm::segmentation::{
     SEGMENTS, SegmentationRound, SegmentationRules, client_counts, read_segmentation, total_counts,
 };
-use strowger_core::crm::{Customer, keys, last_import};
-use strowger_core::ids::{ClientName, CustomerId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{SegmentSpec, Site};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::{Customer, keys, last_import};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, CustomerId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{SegmentSpec, Site};
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask, MaskExempt};
 use strowger_service::crm::customers::{
     invalid_body, non_blank, read_blocking, resolve_client, tenant_and_site,
@@ -302,7 +302,7 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::PrivacyLevel;
+    use strowger_model::site::PrivacyLevel;
 
     use super::*;
 

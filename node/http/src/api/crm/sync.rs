@@ -3,10 +3,10 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::CopyName;
-use strowger_core::state::command::{Command, CrmChange, SyncUpdate};
-use strowger_core::time::TimeMs;
 use strowger_crm::sync::SyncJob;
+use strowger_model::command::{Command, CrmChange, SyncUpdate};
+use strowger_model::ids::CopyName;
+use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 

@@ -3,10 +3,10 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::crm::Direction;
-use strowger_core::crm::interaction::OnSiteVisit;
-use strowger_core::ids::AgentId;
-use strowger_core::limits::DAY_MS;
+use strowger_model::crm::Direction;
+use strowger_model::crm::interaction::OnSiteVisit;
+use strowger_model::ids::AgentId;
+use strowger_model::limits::DAY_MS;
 use strowger_platform::secrets::generate_token_secret;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::desktop::notes;

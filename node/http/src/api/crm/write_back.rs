@@ -2,11 +2,11 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{WriteBack, keys};
-use strowger_core::ids::CrmName;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::state::decode_row;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::{WriteBack, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::CrmName;
+use strowger_model::ports::{RowsRead, Table};
 use strowger_platform::masking::HIDDEN;
 use strowger_service::call::cdr_search;
 use strowger_service::crm::customers::{read_blocking, tenant_and_site};

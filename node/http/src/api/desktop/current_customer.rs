@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::call::CallRow;
-use strowger_core::crm::{Case, Customer, Profile};
-use strowger_core::ids::{CallId, CustomerId, TenantId};
-use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_model::call::CallRow;
+use strowger_model::command::{Command, CrmChange, Reply};
+use strowger_model::crm::{Case, Customer, Profile};
+use strowger_model::ids::{CallId, CustomerId, TenantId};
 use strowger_service::commit::unexpected_reply;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::{ApiError, Body};

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::{HistoryQuery, SearchQuery};
-use strowger_core::crm::Customer;
+use strowger_model::crm::Customer;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::conversation::ConversationRow;
+use strowger_model::conversation::ConversationRow;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 

@@ -6,16 +6,16 @@ use axum::extract::{Path, Query};
 use serde_json::json;
 use strowger_api as api;
 use strowger_api::ops::{FaxEnvelope, FaxQuery};
-use strowger_core::call::Caller;
-use strowger_core::conversation::{
-    ConversationParty, Medium, Message, MessageContent, MessageId, MessageSender, OutboundMessage,
-};
-use strowger_core::fax::{header, subject};
-use strowger_core::ids::{AccountId, QueueName};
-use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::site::Site;
 use strowger_dialplan::numbering;
 use strowger_fax::{Document, FaxError, Program};
+use strowger_model::call::Caller;
+use strowger_model::conversation::{
+    ConversationParty, Medium, Message, MessageContent, MessageId, MessageSender, OutboundMessage,
+};
+use strowger_model::fax::{header, subject};
+use strowger_model::ids::{AccountId, QueueName};
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use strowger_service::commit::internal_error;
 use strowger_service::crm::customers::non_blank;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::http::{Response, StatusCode};
 use parking_lot::Mutex;
-use strowger_core::ids::TokenId;
+use strowger_model::ids::TokenId;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Connections;

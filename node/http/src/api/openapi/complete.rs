@@ -4,7 +4,7 @@
 use axum::http::StatusCode;
 use serde_json::{Map, Value, json};
 use strowger_api::ops;
-use strowger_core::operations::event_types::{self, EVENT_TYPES};
+use strowger_model::operations::event_types::{self, EVENT_TYPES};
 
 pub fn complete(mut document: Value) -> Value {
     document["paths"][ops::events::OPERATION.path] = event_stream();

@@ -2,17 +2,17 @@
 //! accept the values of a newer node.
 
 use serde_json::{Value, json};
-use strowger_core::acd::agent::AgentState;
-use strowger_core::call::Disposition;
-use strowger_core::call::cdr::CdrDirection;
-use strowger_core::conversation::MessageStatus;
-use strowger_core::crm::Direction;
-use strowger_core::crm::case::CaseState;
-use strowger_core::crm::case::appointment::AppointmentState;
-use strowger_core::operations::job::JobState;
-use strowger_core::outbound::task::TaskState;
-use strowger_core::quality::ReviewState;
-use strowger_core::trunk::{TrunkReachability, TrunkState};
+use strowger_model::acd::agent::AgentState;
+use strowger_model::call::Disposition;
+use strowger_model::call::cdr::CdrDirection;
+use strowger_model::conversation::MessageStatus;
+use strowger_model::crm::Direction;
+use strowger_model::crm::case::CaseState;
+use strowger_model::crm::case::appointment::AppointmentState;
+use strowger_model::operations::job::JobState;
+use strowger_model::outbound::task::TaskState;
+use strowger_model::quality::ReviewState;
+use strowger_model::trunk::{TrunkReachability, TrunkState};
 
 use super::complete::{entries, reference};
 

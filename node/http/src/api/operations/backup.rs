@@ -7,13 +7,14 @@ use strowger_api::ops::BackupQuery;
 use strowger_platform::fault::code;
 use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;
+use strowger_service::operations::backup_stream;
 use strowger_service::reader::Unscoped;
 
 pub async fn download(
     Unscoped(context): Unscoped,
     Query(contents): Query<BackupQuery>,
 ) -> Result<Response, ApiError> {
-    let body = strowger_backup::stream(&context, contents.recordings).await?;
+    let body = backup_stream::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.
     match audit_request(&context).await {
         // The token was revoked, and this node had not heard of it yet.

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::Path;
 use serde_json::{Value, json};
 use strowger_api as api;
-use strowger_core::state::command::Rejection;
+use strowger_model::command::Rejection;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::operations::job_inventory::{JobEntry, read_jobs};

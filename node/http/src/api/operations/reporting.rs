@@ -6,7 +6,7 @@ use axum::Json;
 use futures_util::future::join_all;
 use strowger_analytics::PeerRequest;
 use strowger_api::{ReportingCopy, ReportingRebuild};
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::audit_request;

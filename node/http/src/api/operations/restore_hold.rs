@@ -3,8 +3,8 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
-use strowger_core::state::command::Command;
+use strowger_model::command::Command;
+use strowger_model::operations::restore_hold::{HeldWork, RestoreHoldChange};
 use strowger_service::NodeContext;
 use strowger_service::commit::wait_applied;
 use strowger_service::error::ApiError;

@@ -4,10 +4,10 @@ use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::CampaignTestQuery;
-use strowger_core::ids::{CampaignName, CustomerId};
-use strowger_core::outbound::campaign::CampaignRow;
-use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, TaskChange};
+use strowger_model::command::{CrmChange, TaskChange};
+use strowger_model::ids::{CampaignName, CustomerId};
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::site::Site;
 use strowger_platform::masking::HIDDEN;
 use strowger_service::crm::customers::{non_blank, read_blocking};
 use strowger_service::error::ApiError;
@@ -141,7 +141,7 @@ async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaig
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::PrivacyLevel;
+    use strowger_model::site::PrivacyLevel;
 
     use super::*;
     use strowger_platform::masking::Mask;

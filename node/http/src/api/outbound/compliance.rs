@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::ComplianceQuery;
-use strowger_core::outbound::campaign::CampaignRow;
+use strowger_model::outbound::campaign::CampaignRow;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 

@@ -3,20 +3,20 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{CampaignName, TaskId};
-use strowger_core::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
-use strowger_core::outbound::list::{DEFAULT_LIST, ListError};
-use strowger_core::outbound::task::Task;
-use strowger_core::state::command::{
+use strowger_model::command::{
     CrmChange, LeadAction, LeadBatch, LeadsImported, NewLead, Rejection, Reply, TaskBatch,
     TaskChange, TaskReply,
 };
-use strowger_core::state::engine::lead_preview::LeadPreview;
+use strowger_model::ids::{CampaignName, TaskId};
+use strowger_model::limits::{LIST_COLUMNS, TASKS_PER_COMMAND};
+use strowger_model::outbound::list::{DEFAULT_LIST, ListError};
+use strowger_model::outbound::task::Task;
 use strowger_platform::fault::code;
 use strowger_service::commit::{outcome_unknown, unexpected_reply};
 use strowger_service::crm::customers::invalid_body;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
+use strowger_state::lead_preview::LeadPreview;
 
 use super::campaigns::visible_campaign;
 use super::lists;

@@ -2,9 +2,9 @@
 //! concerned dialled them.
 
 use strowger_api::Action;
-use strowger_core::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
+use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
 use strowger_service::reader::Reader;
 use strowger_supervisor::task;
 

@@ -7,10 +7,10 @@ use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
 use strowger_api as api;
 use strowger_api::ops::PhoneImportQuery;
-use strowger_core::ids::Mac;
-use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
-use strowger_core::site::Site;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::Mac;
+use strowger_model::pbx::provisioning::{PhoneRow, PhoneSpec};
+use strowger_model::site::Site;
 use strowger_service::NodeContext;
 use strowger_service::commit::{unexpected_reply, wait_applied};
 use strowger_service::error::{ApiError, Body};
@@ -126,7 +126,7 @@ pub async fn renew(
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRenew { phone };
     context.commit(&command).await?;
-    let is_due = |state: &strowger_core::state::State| {
+    let is_due = |state: &strowger_state::State| {
         let row = state.phones.get(&phone);
         row.is_some_and(|row| row.is_due)
     };

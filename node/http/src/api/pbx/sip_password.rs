@@ -3,10 +3,10 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::Extension;
-use strowger_core::ports::Table;
-use strowger_core::state::command::Command;
-use strowger_core::state::engine::store::{secret_key, versioned_secret};
+use strowger_model::command::Command;
+use strowger_model::ids::Extension;
+use strowger_model::keys::{secret_key, versioned_secret};
+use strowger_model::ports::Table;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::generate_password;
 use strowger_service::crm::customers::tenant_and_site;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{Extension, TrunkName};
+use strowger_model::ids::{Extension, TrunkName};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;

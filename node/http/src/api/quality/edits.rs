@@ -3,15 +3,15 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::conversation::ConversationRow;
-use strowger_core::ids::{AgentId, CallId, InteractionId, ReviewId};
-use strowger_core::limits::REVIEW_TEXT_CHARS;
-use strowger_core::quality::{
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::ids::{AgentId, CallId, InteractionId, ReviewId};
+use strowger_model::limits::REVIEW_TEXT_CHARS;
+use strowger_model::quality::{
     Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow,
 };
-use strowger_core::recording::RecordingRow;
-use strowger_core::state::command::{Command, Reply};
+use strowger_model::recording::RecordingRow;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::commit::unexpected_reply;
 use strowger_service::error::{ApiError, Body};

@@ -2,8 +2,8 @@
 
 use axum::Json;
 use strowger_api::ops::AuditFinding;
-use strowger_core::security::access::Role;
-use strowger_core::site::{EncryptionPolicy, LimitSpec, Site, TrunkSpec};
+use strowger_model::security::access::Role;
+use strowger_model::site::{EncryptionPolicy, LimitSpec, Site, TrunkSpec};
 use strowger_service::reader::Unscoped;
 use strowger_site::range;
 

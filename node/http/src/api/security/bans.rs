@@ -6,10 +6,10 @@ use axum::Json;
 use axum::extract::{ConnectInfo, Path};
 use ipnet::IpNet;
 use strowger_api as api;
-use strowger_core::ids::NodeId;
-use strowger_core::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
-use strowger_core::security::ban::{BanRow, NewBan, banned_network, source_of};
-use strowger_core::state::command::{Command, Rejection};
+use strowger_model::command::{Command, Rejection};
+use strowger_model::ids::NodeId;
+use strowger_model::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
+use strowger_model::security::ban::{BanRow, NewBan, banned_network, source_of};
 use strowger_service::commit::wait_applied;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
@@ -80,7 +80,7 @@ pub async fn unban(
     let command = Command::BanLift { source: address };
     context.commit(&command).await?;
     let own = source_of(address);
-    let is_free = |state: &strowger_core::state::State| {
+    let is_free = |state: &strowger_state::State| {
         let mut bans = state.bans.keys();
         bans.all(|(banned, _)| *banned != own)
     };

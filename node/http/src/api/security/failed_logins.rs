@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::operations::event::{EventRow, Value};
-use strowger_core::ports::{Row, RowsRead, Table};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
+use strowger_model::encoding::decode_row;
+use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::ports::{Row, RowsRead, Table};
+use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::reverse_scan::ReverseScan;
 
@@ -75,8 +75,8 @@ fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::encoding;
-    use strowger_core::operations::event::event_key;
+    use strowger_model::encoding;
+    use strowger_model::operations::event::event_key;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::security::spending::Payer;
+use strowger_model::security::spending::Payer;
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::{tenant, view};

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId};
-use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX};
-use strowger_core::security::access::{Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec};
-use strowger_core::state::command::{Command, Reply};
-use strowger_core::time::TimeMs;
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, TeamName, TenantId};
+use strowger_model::limits::{DAY_MS, TOKEN_MS_MAX};
+use strowger_model::security::access::{
+    Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec,
+};
+use strowger_model::time::TimeMs;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};

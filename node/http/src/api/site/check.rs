@@ -2,7 +2,7 @@
 
 use axum::Json;
 use strowger_api as api;
-use strowger_core::site::Site;
+use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 use strowger_service::NodeContext;
 use strowger_service::commit::internal_error;

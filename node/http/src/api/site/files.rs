@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use strowger_api as api;
-use strowger_core::ports::Table;
-use strowger_core::site::Site;
-use strowger_core::state::engine::store::{lookup_secret, secret_key};
+use strowger_model::keys::{lookup_secret, secret_key};
+use strowger_model::ports::Table;
+use strowger_model::site::Site;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;

@@ -3,22 +3,23 @@
 
 use std::ops::Range;
 
-use strowger_core::acd::agent::AgentActivity;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::{self, Customer};
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::outbound::task::keys::dnc_list;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::security::tenure::{NameHandover, NameKind, NameTerm};
-use strowger_core::site::Site;
-use strowger_core::state::{State, decode_row};
-use strowger_core::statistics::statement::statement_key;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::{self, Customer};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::outbound::task::keys::dnc_list;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::security::tenure::{NameHandover, NameKind, NameTerm};
+use strowger_model::site::Site;
+use strowger_model::statistics::statement::statement_key;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
+use strowger_state::State;
 
 /// How the warning about the voicemail of a name that changes hands begins.
 pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";

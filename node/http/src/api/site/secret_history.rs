@@ -4,15 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_core::ids::{Extension, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::scan::scan_all;
-use strowger_core::site::Site;
-use strowger_core::state::SiteRow;
-use strowger_core::state::engine::store::{
+use strowger_model::ids::{Extension, TenantId};
+use strowger_model::keys::{
     EARLIER_SECRETS, account_secret, lookup_secret, parse_versioned_secret, secret_key,
     versioned_secret, webhook_secret,
 };
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::site::Site;
+use strowger_model::site::row::SiteRow;
 use strowger_platform::secrets::Vault;
 use strowger_service::NodeContext;
 use strowger_site::kept::SecretOwner;
@@ -215,7 +215,7 @@ impl Kept<'_> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ports::Row;
+    use strowger_model::ports::Row;
 
     use super::*;
     use strowger_platform::secrets::Credentials;

@@ -9,17 +9,16 @@ use axum::extract::Query;
 use base64::Engine as _;
 use strowger_api as api;
 use strowger_api::ops::{Rollback, SiteQuery};
-use strowger_core::acd::agent::AgentState;
-use strowger_core::call::CallRow;
-use strowger_core::ids::{Extension, TenantId};
-use strowger_core::ports::Table;
-use strowger_core::security::access::Role;
-use strowger_core::site::{FlowStep, Site};
-use strowger_core::state::command::{Command, Reply, SiteApply, SiteDelta};
-use strowger_core::state::engine::store::{
-    account_secret, lookup_secret, secret_key, site_key, webhook_secret,
-};
-use strowger_core::state::{SiteRow, decode_row};
+use strowger_model::acd::agent::AgentState;
+use strowger_model::call::CallRow;
+use strowger_model::command::{Command, Reply, SiteApply, SiteDelta};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{Extension, TenantId};
+use strowger_model::keys::{account_secret, lookup_secret, secret_key, site_key, webhook_secret};
+use strowger_model::ports::Table;
+use strowger_model::security::access::Role;
+use strowger_model::site::row::SiteRow;
+use strowger_model::site::{FlowStep, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_platform::secrets::{Credentials, generate_password};

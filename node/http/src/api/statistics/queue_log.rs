@@ -3,7 +3,7 @@
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::LogPeriod;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_statistics::parse_relative_time;

@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
 use strowger_api::ops::ReplayQuery;
 use strowger_api::{Replay, ReplayContact};
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_statistics::{StatsGrouping, parse_relative_time};

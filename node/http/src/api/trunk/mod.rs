@@ -20,7 +20,7 @@ pub async fn trunks(Unscoped(context): Unscoped) -> Json<Vec<api::Trunk>> {
 fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     let mut list = view::trunk::trunks(&context.state.read());
     for trunk in &mut list {
-        let name = strowger_core::ids::TrunkName::from(trunk.name.as_str());
+        let name = strowger_model::ids::TrunkName::from(trunk.name.as_str());
         let proxy = context
             .state
             .read()

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::acd::shift::ShiftEntry;
-use strowger_core::statistics::rules::count::uncounted_time;
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::acd::shift::ShiftEntry;
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, permille};
+use strowger_model::time::TimeMs;
+use strowger_state::statistics::count::uncounted_time;
 
 use super::schedule::{activity, work_by_interval};
 use super::{Period, Planner};

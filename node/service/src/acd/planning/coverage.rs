@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use strowger_api as api;
-use strowger_core::ids::QueueName;
+use strowger_model::ids::QueueName;
 use strowger_planning::erlang::{after_shrinkage, before_shrinkage};
 use strowger_planning::rounded;
 

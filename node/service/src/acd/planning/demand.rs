@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::{Date, DateTime};
 use strowger_api as api;
-use strowger_core::ids::QueueName;
-use strowger_core::limits::SL_PERCENT;
-use strowger_core::site::{NumberSpec, Script, Target};
-use strowger_core::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::spans_of;
+use strowger_model::ids::QueueName;
+use strowger_model::limits::SL_PERCENT;
+use strowger_model::site::{NumberSpec, Script, Target};
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::time::TimeMs;
 use strowger_planning::erlang::Load;
 use strowger_planning::forecast::{self, Holidays, Model, Request};
 use strowger_planning::limits::HISTORY_DAYS_MAX;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strowger_api as api;
-use strowger_core::limits::DAY_MS;
-use strowger_core::time::TimeMs;
+use strowger_model::limits::DAY_MS;
+use strowger_model::time::TimeMs;
 use strowger_supervisor::task;
 
 use super::Planner;

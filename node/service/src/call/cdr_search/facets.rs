@@ -5,16 +5,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::crm::case::cases_of_call;
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::crm::record::read_record;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, lead};
-use strowger_core::ids::CallId;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::statistics::tally::Fact;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::case::cases_of_call;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::crm::record::read_record;
+use strowger_model::crm::{Customer, lead};
+use strowger_model::ids::CallId;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Fact;
 use strowger_platform::masking::Mask;
 
 use super::NumberFilter;

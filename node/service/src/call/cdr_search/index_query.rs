@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use strowger_analytics::search::{Collection, Field, GRAM, Query, SearchIndex, last_digits};
-use strowger_core::crm::case::read_case;
-use strowger_core::ids::{CallId, CaseId};
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::statistics::counted::DrillDownStat;
-use strowger_core::tables::crm::{CUSTOMER, RECORD};
+use strowger_model::crm::case::read_case;
+use strowger_model::ids::{CallId, CaseId};
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::statistics::counted::DrillDownStat;
+use strowger_state::tables::crm::{CUSTOMER, RECORD};
 
 use super::facets::{Facets, Term};
 use super::misses::Misses;

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::ids::CallId;
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::Contact;
-use strowger_core::quality::score::scores;
-use strowger_core::quality::store::read_review;
-use strowger_core::site::Site;
-use strowger_core::targets::Goal;
-use strowger_core::targets::metric::Metric;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::ids::CallId;
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::Contact;
+use strowger_model::quality::score::scores;
+use strowger_model::quality::store::read_review;
+use strowger_model::site::Site;
+use strowger_model::targets::Goal;
+use strowger_model::targets::metric::Metric;
+use strowger_model::time::TimeMs;
 
 use super::CdrSearchFilter;
 use crate::limits;

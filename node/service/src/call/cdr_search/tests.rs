@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use strowger_core::call::cdr::CdrDirection;
-use strowger_core::state::engine::store::encode_row;
+use strowger_model::call::cdr::CdrDirection;
+use strowger_model::encoding::encode_row;
 
 use super::*;
 
@@ -300,7 +300,7 @@ trunk = "carrier"
 
 #[test]
 fn hidden_numbers_are_found_only_by_what_is_shown() {
-    let mask = Mask::new(strowger_core::site::PrivacyLevel::LastFour, None);
+    let mask = Mask::new(strowger_model::site::PrivacyLevel::LastFour, None);
     for (own, wanted, is_found) in [
         ("+4930123459106", "****9106", true),
         ("+4930123459106", "+4930123459106", true),
@@ -419,7 +419,7 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
 
 #[test]
 fn the_index_finds_every_format_of_a_number() {
-    use strowger_core::site::{Numbering, PrivacyLevel, RouteSpec};
+    use strowger_model::site::{Numbering, PrivacyLevel, RouteSpec};
 
     let route = |prefix: &str, prepend: &str| RouteSpec {
         prefix: prefix.into(),

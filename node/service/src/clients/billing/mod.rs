@@ -3,12 +3,12 @@
 pub mod terms;
 
 use jiff::tz::TimeZone;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::state::State;
-use strowger_core::statistics::statement::{BillingTerms, StatementEntry, StatementFigure};
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::statistics::statement::{BillingTerms, StatementEntry, StatementFigure};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use strowger_statistics::StatsInterval;
 
 /// A month of a client company.

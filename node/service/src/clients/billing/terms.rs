@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use strowger_core::ids::{ClientName, TenantId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{ClientSpec, Numbering, Tariff};
-use strowger_core::state::decode_row;
-use strowger_core::state::engine::store::site_key;
-use strowger_core::statistics::statement::BillingTerms;
-use strowger_core::time::TimeMs;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::keys::site_key;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{ClientSpec, Numbering, Tariff};
+use strowger_model::statistics::statement::BillingTerms;
+use strowger_model::time::TimeMs;
 
 use super::BillingMonth;
 

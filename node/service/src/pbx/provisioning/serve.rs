@@ -16,7 +16,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use strowger_cluster::beat;
-use strowger_core::ids::NodeId;
+use strowger_model::ids::NodeId;
 use strowger_platform::descriptors;
 use strowger_platform::fault::code;
 use strowger_supervisor::task;

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use strowger_core::acd::agent::{AgentActivity, AgentRow};
-use strowger_core::crm::case::{CaseList, CaseOwner};
-use strowger_core::crm::{Case, CaseContent};
-use strowger_core::ids::{AgentId, ClientName, CustomerId, QueueName};
-use strowger_core::number::E164;
-use strowger_core::security::tenure::NameKind;
-use strowger_core::state::State;
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::crm::case::{CaseList, CaseOwner};
+use strowger_model::crm::{Case, CaseContent};
+use strowger_model::ids::{AgentId, ClientName, CustomerId, QueueName};
+use strowger_model::number::E164;
+use strowger_model::security::tenure::NameKind;
+use strowger_state::State;
 
 use super::{AccessScope, ClientScope, agent_rows, customers_in_inbox, task_call};
 use crate::view::desktop::unknown_caller;
@@ -212,7 +212,7 @@ pub(super) fn name_of(owner: &CaseOwner) -> (NameKind, &str) {
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::crm::case::CaseState;
+    use strowger_model::crm::case::CaseState;
 
     use super::*;
 

@@ -1,9 +1,9 @@
 //! Which conversations a token sees.
 
-use strowger_core::conversation::{ConversationPhase, ConversationRow};
-use strowger_core::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::state::State;
+use strowger_model::conversation::{ConversationPhase, ConversationRow};
+use strowger_model::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
+use strowger_model::security::tenure::NameKind;
+use strowger_state::State;
 
 use super::AccessScope;
 

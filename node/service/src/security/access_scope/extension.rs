@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use strowger_core::call::{CallRow, DesiredLegState, LegRole, LegRow};
-use strowger_core::ids::Extension;
-use strowger_core::security::access::TokenRow;
-use strowger_core::security::tenure::{NameKind, Tenures};
-use strowger_core::state::State;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow};
+use strowger_model::ids::Extension;
+use strowger_model::security::access::TokenRow;
+use strowger_model::security::tenure::{NameKind, Tenures};
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_state::State;
 
 use super::{AccessScope, history};
 

@@ -18,23 +18,24 @@ mod withheld;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::acd::abandoned::AbandonedCallerRow;
-use strowger_core::acd::agent::{AgentActivity, AgentRow};
-use strowger_core::acd::outage::OutageRow;
-use strowger_core::attribution::Attribution;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{CallRow, LegRole};
-use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
-use strowger_core::operations::event::{EventRow, Value};
-use strowger_core::outbound::list::LeadList;
-use strowger_core::outbound::task::Task;
-use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::{Author, TokenRow};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::site::{AgentSpec, MonitoringVisibility, Site};
-use strowger_core::state::{SiteRow, State};
-use strowger_core::statistics::tally::Subject;
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::acd::outage::OutageRow;
+use strowger_model::attribution::Attribution;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
+use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::task::Task;
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::{Author, TokenRow};
+use strowger_model::security::tenure::NameKind;
+use strowger_model::site::row::SiteRow;
+use strowger_model::site::{AgentSpec, MonitoringVisibility, Site};
+use strowger_model::statistics::tally::Subject;
 use strowger_platform::fault::code;
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 
 use crate::limits;
@@ -411,7 +412,7 @@ impl AccessScope {
     pub fn sees_training(
         &self,
         call: CallId,
-        training: &strowger_core::training::Training,
+        training: &strowger_model::training::Training,
     ) -> bool {
         match self {
             Self::Everything => true,
@@ -850,9 +851,9 @@ impl EventScopeFilter {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::encoding;
-    use strowger_core::ids::{RecordingId, TenantId};
-    use strowger_core::time::TimeMs;
+    use strowger_model::encoding;
+    use strowger_model::ids::{RecordingId, TenantId};
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

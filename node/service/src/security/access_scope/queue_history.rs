@@ -1,7 +1,7 @@
 //! The conversations that an agent may read without having handled them.
 
-use strowger_core::conversation::ConversationRow;
-use strowger_core::state::State;
+use strowger_model::conversation::ConversationRow;
+use strowger_state::State;
 
 use super::AccessScope;
 

@@ -1,11 +1,11 @@
 //! Which quality reviews and scores a token sees.
 
-use strowger_core::ids::{ClientName, QueueName};
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::review::ReviewedWork;
-use strowger_core::quality::score::ScoreRow;
-use strowger_core::quality::{ReviewRow, ReviewState};
-use strowger_core::security::access::Role;
+use strowger_model::ids::{ClientName, QueueName};
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::review::ReviewedWork;
+use strowger_model::quality::score::ScoreRow;
+use strowger_model::quality::{ReviewRow, ReviewState};
+use strowger_model::security::access::Role;
 use strowger_statistics::visibility::scored_contact;
 
 use super::AccessScope;

@@ -4,10 +4,10 @@ use std::iter::{empty, once};
 use std::sync::Arc;
 
 use strowger_analytics::query::{NameRanges, RowFilter};
-use strowger_core::ids::QueueName;
-use strowger_core::security::tenure::NameKind;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::QueueName;
+use strowger_model::security::tenure::NameKind;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::cases::name_of;
 use super::{AccessScope, ScopedResource};

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_core::ids::{AgentId, QueueName, TeamName};
-use strowger_core::security::tenure::NameKind;
-use strowger_core::state::State;
+use strowger_model::ids::{AgentId, QueueName, TeamName};
+use strowger_model::security::tenure::NameKind;
+use strowger_state::State;
 
 use super::{AccessScope, HistoryAccess};
 

@@ -3,11 +3,11 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use strowger_core::call::cdr::{CdrRow, read_cdr};
-use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::ids::CallId;
-use strowger_core::ports::RowsRead;
-use strowger_core::state::SharedState;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::ids::CallId;
+use strowger_model::ports::RowsRead;
+use strowger_state::SharedState;
 
 use super::AccessScope;
 

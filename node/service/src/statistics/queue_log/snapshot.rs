@@ -3,11 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Cause, Disposition};
-use strowger_core::ids::CdrId;
-use strowger_core::state::command::Command;
-use strowger_core::time::TimeMs;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Cause, Disposition};
+use strowger_model::command::Command;
+use strowger_model::ids::CdrId;
+use strowger_model::time::TimeMs;
 
 use crate::error::ApiError;
 use crate::{NodeContext, limits};

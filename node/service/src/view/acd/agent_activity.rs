@@ -2,12 +2,12 @@
 //! in vain. Names of customers are not in the state; the interface adds them.
 
 use strowger_api as api;
-use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
-use strowger_core::call::rules::ends::CallEndpoint;
-use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
-use strowger_core::ids::{AgentId, Extension};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::call::{CallRow, Cause, LegRole, LegRow};
+use strowger_model::ids::{AgentId, Extension};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+use strowger_state::call::ends::CallEndpoint;
 
 use crate::limits;
 use crate::view::desktop::is_outbound;
@@ -136,8 +136,8 @@ fn reason(cause: Cause) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::desktop::session::UnansweredCall;
-    use strowger_core::ids::{CallId, TenantId};
+    use strowger_model::desktop::session::UnansweredCall;
+    use strowger_model::ids::{CallId, TenantId};
 
     use super::*;
 

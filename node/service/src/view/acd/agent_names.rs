@@ -3,8 +3,8 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::state::State;
+use strowger_model::acd::agent::AgentRow;
+use strowger_state::State;
 
 use super::agent_name;
 

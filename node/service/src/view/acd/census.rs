@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::ids::{AgentId, CallId, LegId, QueueName};
-use strowger_core::site::AgentSpec;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantKey};
+use strowger_model::site::AgentSpec;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use strowger_statistics::rolling::{ActiveTalkStarts, TenantQueue};
 
 use super::{agent_activity, board};

@@ -12,16 +12,16 @@ pub use self::agent_activity::is_outbound_call;
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::acd::callback::CallbackState;
-use strowger_core::acd::explanation::RoutingExplanation;
-use strowger_core::call::CallRow;
-use strowger_core::conversation::Medium;
-use strowger_core::ids::{AgentId, SkillName};
-use strowger_core::operations::restore_hold::HeldWork;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::acd::callback::CallbackState;
+use strowger_model::acd::explanation::RoutingExplanation;
+use strowger_model::call::CallRow;
+use strowger_model::conversation::Medium;
+use strowger_model::ids::{AgentId, SkillName};
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 use strowger_statistics::StatsGrouping;
 
 use super::count;

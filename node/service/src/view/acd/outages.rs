@@ -1,13 +1,13 @@
 //! Outage mode in the API, the alarms and `route test`.
 
 use strowger_api as api;
-use strowger_core::acd::outage::{CALLBACK_DIGIT, OutageRow};
-use strowger_core::call::Caller;
-use strowger_core::pbx::dial_plan::Destination;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::outage::{CALLBACK_DIGIT, OutageRow};
+use strowger_model::call::Caller;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 

@@ -1,11 +1,11 @@
 //! Live queue thresholds. The board and the alarm share one evaluation.
 
 use strowger_api as api;
-use strowger_core::conversation::Medium;
-use strowger_core::site::QueueThresholds;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::conversation::Medium;
+use strowger_model::site::QueueThresholds;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 use strowger_statistics::rolling::{ActiveTalkStarts, RollingStats, Span, TenantQueue};
 
 use crate::limits;

@@ -1,9 +1,9 @@
 //! Call data as the API shows it.
 
-use strowger_core::call::data::Variables;
-use strowger_core::call::segment::Segment;
-use strowger_core::ivr::flow::MenuVisit;
-use strowger_core::site::Script;
+use strowger_model::call::data::Variables;
+use strowger_model::call::segment::Segment;
+use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::site::Script;
 
 /// The variables of a call, and its menus and flows with the caller's menu choices as `ivr_path`.
 /// Input to a flow is omitted, because its variable may be private.
@@ -39,8 +39,8 @@ pub(crate) fn call_data(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::call::LegRole;
-    use strowger_core::time::TimeMs;
+    use strowger_model::call::LegRole;
+    use strowger_model::time::TimeMs;
 
     use super::*;
 

@@ -11,19 +11,19 @@ pub use self::segments::hide_listeners;
 use std::collections::{BTreeMap, HashMap};
 
 use strowger_api as api;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::quality::LiveQuality;
-use strowger_core::call::{
+use strowger_dialplan::party::party;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::call::{
     CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState, QueueEntry, QueueExit,
 };
-use strowger_core::ids::LegId;
-use strowger_core::pbx::transfer::Transfer;
-use strowger_core::srtp::MediaKind;
-use strowger_core::state::State;
-use strowger_core::statistics::counted::{CountedFact, DrillDownStat};
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
-use strowger_dialplan::party::party;
+use strowger_model::ids::LegId;
+use strowger_model::pbx::transfer::Transfer;
+use strowger_model::srtp::MediaKind;
+use strowger_model::statistics::counted::{CountedFact, DrillDownStat};
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::acd::agent_activity;
 use super::trunk::failure;

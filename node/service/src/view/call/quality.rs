@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use strowger_api as api;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::quality::{LegQuality, LiveQuality, MeanAndWorst, StreamQuality};
-use strowger_core::call::{CallRow, LegRow};
-use strowger_core::ids::LegId;
 use strowger_dialplan::party::party;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::quality::{LegQuality, LiveQuality, MeanAndWorst, StreamQuality};
+use strowger_model::call::{CallRow, LegRow};
+use strowger_model::ids::LegId;
 
 /// How a live call sounds.
 pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::CallAudioQuality {

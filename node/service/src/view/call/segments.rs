@@ -1,14 +1,14 @@
 //! The parties of a live call, and the parts of one that has ended.
 
 use strowger_api as api;
-use strowger_core::acd::monitoring::CallMonitor;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::reconcile::Audio;
-use strowger_core::call::segment::Segment;
-use strowger_core::call::{CallRow, ForwardInfo, LegRole, LegRow};
-use strowger_core::ids::LegId;
-use strowger_core::ivr::flow::MenuVisit;
-use strowger_core::time::TimeMs;
+use strowger_model::acd::monitoring::CallMonitor;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::segment::Segment;
+use strowger_model::call::{CallRow, ForwardInfo, LegRole, LegRow};
+use strowger_model::ids::LegId;
+use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::time::TimeMs;
 
 /// The parties that are in a call now.
 pub fn parties(row: &CallRow) -> Vec<api::Party> {

@@ -4,18 +4,18 @@
 //! Names come from [`CallSummariser`], because those of customers are in rows that the state does not hold.
 
 use strowger_api as api;
-use strowger_core::acd::outage::OutageEncounter;
-use strowger_core::acd::wait_reason::WaitReason;
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{
+use strowger_model::acd::outage::OutageEncounter;
+use strowger_model::acd::wait_reason::WaitReason;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{
     CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
     LegRow,
 };
-use strowger_core::ids::{AgentId, SkillName};
-use strowger_core::ivr::flow::MenuVisit;
-use strowger_core::statistics::counted::CountedFact;
-use strowger_core::statistics::tally::Fact;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{AgentId, SkillName};
+use strowger_model::ivr::flow::MenuVisit;
+use strowger_model::statistics::counted::CountedFact;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
 
 /// Waits that nobody calls a wait, ms.
 const AT_ONCE_MS: u64 = 3_000;
@@ -412,7 +412,7 @@ impl CallSummariser<'_> {
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
-    use strowger_core::encoding;
+    use strowger_model::encoding;
 
     use super::*;
 

@@ -1,11 +1,11 @@
 //! Client quotas: their use, and their alarms.
 
 use strowger_api as api;
-use strowger_core::clients::storage::MB;
-use strowger_core::ids::ClientName;
-use strowger_core::ports::RowsRead;
-use strowger_core::state::State;
+use strowger_model::clients::storage::MB;
+use strowger_model::ids::ClientName;
+use strowger_model::ports::RowsRead;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 

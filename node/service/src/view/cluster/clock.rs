@@ -1,10 +1,10 @@
 //! Cluster time, and the alarm about an unconfirmed date.
 
 use strowger_api as api;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_platform::clock_offset;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 

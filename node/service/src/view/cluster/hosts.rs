@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use strowger_core::cluster::address::AddressRow;
-use strowger_core::cluster::host::{AddressBarReason, DiskStatus};
-use strowger_core::ids::NodeId;
-use strowger_core::state::State;
+use strowger_model::cluster::address::AddressRow;
+use strowger_model::cluster::host::{AddressBarReason, DiskStatus};
+use strowger_model::ids::NodeId;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 

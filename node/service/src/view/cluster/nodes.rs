@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api as api;
 use strowger_cluster::{ClusterStats, Liveness, Member, Role};
-use strowger_core::cluster::address::AddressRow;
-use strowger_core::ids::NodeId;
-use strowger_core::ports::NodeNumber;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::address::AddressRow;
+use strowger_model::ids::NodeId;
+use strowger_model::ports::NodeNumber;
+use strowger_model::time::TimeMs;
 use strowger_platform::peer::PeerStatus;
+use strowger_state::State;
 
 use crate::view::count;
 use crate::view::operations::backups;
@@ -272,7 +272,7 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
 mod tests {
     use std::time::Instant;
 
-    use strowger_core::cluster::host::HostReport;
+    use strowger_model::cluster::host::HostReport;
 
     use super::*;
 
@@ -280,7 +280,7 @@ mod tests {
     fn state() -> State {
         let mut state = State::default();
         for number in 1..=3 {
-            let row = strowger_core::cluster::address::NodeRow {
+            let row = strowger_model::cluster::address::NodeRow {
                 id: NodeId(number),
                 incarnation: 1,
                 address: [192, 0, 2, 1].into(),
@@ -288,7 +288,7 @@ mod tests {
                 level: 1,
                 up: true,
                 draining: false,
-                since: strowger_core::time::TimeMs(0),
+                since: strowger_model::time::TimeMs(0),
                 diverged: None,
                 witness: false,
                 conditions: Vec::new(),
@@ -303,7 +303,7 @@ mod tests {
                 epoch: 1,
                 serial: 0,
                 routed: false,
-                lost_at: strowger_core::time::TimeMs(0),
+                lost_at: strowger_model::time::TimeMs(0),
                 place: 0,
                 barred: BTreeMap::new(),
                 trouble: None,
@@ -317,7 +317,7 @@ mod tests {
 
     #[test]
     fn others_are_said_to_have_all_addresses_only_if_they_do() {
-        use strowger_core::cluster::host::AddressBarReason;
+        use strowger_model::cluster::host::AddressBarReason;
 
         let mut state = state();
         let says_so = |state: &State| {

@@ -5,16 +5,17 @@ use std::time::{Duration, Instant};
 
 use strowger_api as api;
 use strowger_cluster::{Liveness, Member, Role};
-use strowger_core::cluster::address::{AddressRow, NodeRow};
-use strowger_core::cluster::zone::OVERDUE_MS;
-use strowger_core::ids::{AttachmentId, NodeId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::recording::RecordingRow;
-use strowger_core::scan::scan_all;
-use strowger_core::state::{State, decode_row};
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::address::{AddressRow, NodeRow};
+use strowger_model::cluster::zone::OVERDUE_MS;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AttachmentId, NodeId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::scan::scan_all;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_platform::limits::RECORDING_SETTLED_MS;
+use strowger_state::State;
 
 use crate::view::count;
 use crate::view::operations::alarms::Finding;

@@ -1,8 +1,8 @@
 //! What a message shows in place: its new text and its previews.
 
 use strowger_api as api;
-use strowger_core::conversation::{Message, MessageContent, MessageSender, reply_text};
-use strowger_core::fax::header;
+use strowger_model::conversation::{Message, MessageContent, MessageSender, reply_text};
+use strowger_model::fax::header;
 
 /// Outlook formats a forward like a quotation, so only the subject tells them apart.
 const FORWARD_PREFIXES: [&str; 8] = ["fw", "fwd", "wg", "tr", "rv", "enc", "转发", "轉寄"];

@@ -1,10 +1,10 @@
 //! The progress of mailbox imports, and the alarms about messages that stay at their source.
 
 use strowger_api as api;
-use strowger_core::conversation::AccountRow;
-use strowger_core::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
-use strowger_core::state::State;
+use strowger_model::conversation::AccountRow;
+use strowger_model::limits::{BACKLOG_CONVERSATIONS, OPEN_CONVERSATIONS};
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 

@@ -4,12 +4,12 @@ mod content;
 pub mod mail_import;
 
 use strowger_api as api;
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     Attachment, ConversationPhase, ConversationRow, Medium, Message,
 };
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::operations::alarms::Finding;
 use crate::conversation::preview::is_raster;

@@ -1,10 +1,10 @@
 //! A case's action log, with the current status of each job or message.
 
 use strowger_api as api;
-use strowger_core::conversation::{MessageId, MessageStatus, read};
-use strowger_core::crm::case::{ActionResult, ActionRun};
-use strowger_core::operations::job::{JobKind, JobState, QueueId};
-use strowger_core::ports::RowsRead;
+use strowger_model::conversation::{MessageId, MessageStatus, read};
+use strowger_model::crm::case::{ActionResult, ActionRun};
+use strowger_model::operations::job::{JobKind, JobState, QueueId};
+use strowger_model::ports::RowsRead;
 
 pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActionRun {
     let (state, detail, job) = match &run.result {

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::crm::Case;
-use strowger_core::crm::case::appointment::Appointment;
-use strowger_core::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
-use strowger_core::crm::case_sum::CaseSumRow;
-use strowger_core::crm::record::read_record;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{AgentId, ClientName, KindName, RecordId};
-use strowger_core::limits::DAY_MS;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::Case;
+use strowger_model::crm::case::appointment::Appointment;
+use strowger_model::crm::case::{CaseCount, CaseList, CaseSearch, CaseSpec, CountBy, find_cases};
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::record::read_record;
+use strowger_model::ids::{AgentId, ClientName, KindName, RecordId};
+use strowger_model::limits::DAY_MS;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_site::record_kind::kind;
+use strowger_state::State;
 
 use super::case_actions::action_run;
 use crate::limits;
@@ -265,7 +265,7 @@ pub fn cases_of_agent(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::ids::TenantId;
+    use strowger_model::ids::TenantId;
 
     use super::*;
     use crate::view::operations::alarms::alarms;

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_api as api;
-use strowger_core::crm::history::former_versions;
-use strowger_core::crm::merge::merged_into;
-use strowger_core::crm::{
+use strowger_model::crm::history::former_versions;
+use strowger_model::crm::merge::merged_into;
+use strowger_model::crm::{
     Customer, FieldConfirmation, HistorySubject, ImportRow, Interaction, Record, Version,
 };
-use strowger_core::ids::{CustomerId, TenantId};
-use strowger_core::ports::RowsRead;
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::time::TimeMs;
 
 /// A customer.
 pub fn customer(row: &Customer) -> api::Customer {

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use strowger_api as api;
-use strowger_core::cluster::host::RetainedBackup;
-use strowger_core::crm::ErasureRow;
-use strowger_core::crm::erasure::{ErasureTableCounts, ManualAction};
-use strowger_core::ids::NodeId;
-use strowger_core::limits::DAY_MS;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::host::RetainedBackup;
+use strowger_model::crm::ErasureRow;
+use strowger_model::crm::erasure::{ErasureTableCounts, ManualAction};
+use strowger_model::ids::NodeId;
+use strowger_model::limits::DAY_MS;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use crate::limits;
 use crate::view::operations::alarms::Finding;
@@ -198,11 +198,11 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::cluster::address::NodeRow;
-    use strowger_core::cluster::host::{BackupStatus, HostReport};
-    use strowger_core::crm::erasure::ErasedCounts;
-    use strowger_core::ids::ErasureId;
-    use strowger_core::operations::condition::{NodeAlarm, Severity};
+    use strowger_model::cluster::address::NodeRow;
+    use strowger_model::cluster::host::{BackupStatus, HostReport};
+    use strowger_model::crm::erasure::ErasedCounts;
+    use strowger_model::ids::ErasureId;
+    use strowger_model::operations::condition::{NodeAlarm, Severity};
 
     use super::*;
 

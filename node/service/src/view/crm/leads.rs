@@ -2,14 +2,14 @@
 //! products to choose for one.
 
 use strowger_api as api;
-use strowger_core::crm::lead::{self, lead_for_call};
-use strowger_core::crm::record::{read_record, records_of_kind};
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{FieldType, Record};
-use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, KindName, RecordId};
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::lead::{self, lead_for_call};
+use strowger_model::crm::record::{read_record, records_of_kind};
+use strowger_model::crm::{FieldType, Record};
+use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, KindName, RecordId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::HIDDEN;
 
 use crate::limits;

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::crm::segmentation::{ProfileCounts, SegmentationRow, Thresholds};
-use strowger_core::crm::{Customer, FieldSpec, FieldType};
-use strowger_core::ids::ClientName;
-use strowger_core::site::{SegmentSpec, Site};
-use strowger_core::time::TimeMs;
+use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow, Thresholds};
+use strowger_model::crm::{Customer, FieldSpec, FieldType};
+use strowger_model::ids::ClientName;
+use strowger_model::site::{SegmentSpec, Site};
+use strowger_model::time::TimeMs;
 
 /// The standing of a customer. Segments and values that have left the site are not shown.
 pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {

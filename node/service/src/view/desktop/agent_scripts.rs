@@ -1,10 +1,10 @@
 //! Scripts for agents, and the ways that talks took through them.
 
 use strowger_api as api;
-use strowger_core::conversation::ConversationRow;
-use strowger_core::desktop::notes::{AgentScriptPath, WrapUpSummary};
-use strowger_core::ids::AgentId;
-use strowger_core::site::{AgentScriptStep, Site};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::desktop::notes::{AgentScriptPath, WrapUpSummary};
+use strowger_model::ids::AgentId;
+use strowger_model::site::{AgentScriptStep, Site};
 
 /// A script of the site.
 pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {

@@ -3,14 +3,14 @@
 //! Values are masked here, because the response filter recognises neither names nor URL-escaped numbers.
 
 use strowger_api as api;
-use strowger_core::encoding::decode_row;
-use strowger_core::ids::{AgentId, ClientName, QueueName};
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::outbound::lead::{Lead, is_heading};
-use strowger_core::outbound::list::LeadList;
-use strowger_core::outbound::task::{CallTask, Task, keys, read_task};
-use strowger_core::ports::{FEATURE_LEVEL, RowsRead, Table};
-use strowger_core::site::Site;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, ClientName, QueueName};
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::outbound::lead::{Lead, is_heading};
+use strowger_model::outbound::list::LeadList;
+use strowger_model::outbound::task::{CallTask, Task, keys, read_task};
+use strowger_model::ports::{FEATURE_LEVEL, RowsRead, Table};
+use strowger_model::site::Site;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_site::screen_pop_url::LEAD_NAMES;
 

@@ -1,12 +1,12 @@
 //! The card of the customer on the screen of an agent.
 
 use strowger_api as api;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Customer, Interaction, keys};
-use strowger_core::ids::CustomerId;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::Site;
-use strowger_core::state::decode_row;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::{Customer, Interaction, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::CustomerId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
 
 use crate::limits;
 

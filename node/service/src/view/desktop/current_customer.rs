@@ -8,19 +8,19 @@ use jiff::Span;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_api as api;
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::crm::case::{
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseStepTarget, NewCase, cases_of_call,
 };
-use strowger_core::crm::lead::is_event_date;
-use strowger_core::crm::record::{read_record, records_of};
-use strowger_core::crm::{FieldSpec, KindSpec, Record};
-use strowger_core::ids::{CallId, ClientName, CustomerId};
-use strowger_core::number::E164;
-use strowger_core::outbound::task::NewTask;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::lead::is_event_date;
+use strowger_model::crm::record::{read_record, records_of};
+use strowger_model::crm::{FieldSpec, KindSpec, Record};
+use strowger_model::ids::{CallId, ClientName, CustomerId};
+use strowger_model::number::E164;
+use strowger_model::outbound::task::NewTask;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::HIDDEN;
 use strowger_site::record_kind::kind;
 

@@ -1,11 +1,11 @@
 //! An agent's live calls, and the other party in each.
 
 use strowger_api as api;
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::site::Site;
-use strowger_core::state::State;
 use strowger_dialplan::directory::to_e164;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::site::Site;
+use strowger_state::State;
 
 use super::{is_outbound, outside, queue_of};
 use crate::view::acd::agent_activity::peer_after_transfer;

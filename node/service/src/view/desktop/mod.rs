@@ -17,28 +17,28 @@ pub use self::current_customer::{draft_of, records_of_customer, redact as hide_r
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_core::acd::agent::{AgentActivity, AgentRow, AgentState};
-use strowger_core::call::{CallRow, LegRole, LegRow};
-use strowger_core::call_state::CallState;
-use strowger_core::conversation::Medium;
-use strowger_core::crm::rules::customers::customers_by_number;
-use strowger_core::desktop::notes::WrapUpSummary;
-use strowger_core::desktop::rules::outcomes::read_cdr;
-use strowger_core::desktop::session::LastTalk;
-use strowger_core::ids::{
+use strowger_dialplan::directory;
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::call_state::CallState;
+use strowger_model::conversation::Medium;
+use strowger_model::crm::customer::customers_by_number;
+use strowger_model::desktop::notes::WrapUpSummary;
+use strowger_model::desktop::session::LastTalk;
+use strowger_model::ids::{
     AgentId, CallId, ClientName, CrmName, CustomerId, Extension, QueueName, RecordingId, TaskId,
 };
-use strowger_core::number::E164;
-use strowger_core::outbound::lead::Lead;
-use strowger_core::outbound::task::CallTask;
-use strowger_core::ports::RowsRead;
-use strowger_core::security::tenure::NameKind;
-use strowger_core::site::{OutcomeRule, QueueSpec, Site};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
-use strowger_dialplan::directory;
+use strowger_model::number::E164;
+use strowger_model::outbound::lead::Lead;
+use strowger_model::outbound::task::CallTask;
+use strowger_model::ports::RowsRead;
+use strowger_model::security::tenure::NameKind;
+use strowger_model::site::{OutcomeRule, QueueSpec, Site};
+use strowger_model::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
 use strowger_site::screen_pop_url;
+use strowger_state::State;
 use strowger_statistics::{IntervalSelection, StatsGrouping, StatsInterval, StatsSource};
 
 use self::agent_scripts::{script, script_paths};
@@ -999,7 +999,7 @@ fn fill_page(
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::PrivacyLevel;
+    use strowger_model::site::PrivacyLevel;
 
     use super::*;
 

@@ -1,13 +1,13 @@
 //! Live and past calls as an extension's phone has seen them: no customers, queues, notes or withheld numbers.
 
 use strowger_api::{DeskPastCall, PortalCall};
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::segment::{Segment, SegmentKind};
-use strowger_core::call::{CallRow, ForwardReason, LegRole, LegRow};
-use strowger_core::crm::interaction::Direction;
-use strowger_core::ids::Extension;
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::segment::{Segment, SegmentKind};
+use strowger_model::call::{CallRow, ForwardReason, LegRole, LegRow};
+use strowger_model::crm::interaction::Direction;
+use strowger_model::ids::Extension;
+use strowger_model::site::Site;
+use strowger_state::State;
 
 use crate::security::access_scope::ExtensionScope;
 

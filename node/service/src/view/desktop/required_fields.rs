@@ -1,10 +1,10 @@
 //! Required customer fields that are missing in wrap-up, or were skipped.
 
 use strowger_api as api;
-use strowger_core::crm::field::{FieldType, find_spec};
-use strowger_core::desktop::notes::WrapUpSummary;
-use strowger_core::desktop::session::LastTalk;
-use strowger_core::site::Site;
+use strowger_model::crm::field::{FieldType, find_spec};
+use strowger_model::desktop::notes::WrapUpSummary;
+use strowger_model::desktop::session::LastTalk;
+use strowger_model::site::Site;
 
 pub(super) fn missing(site: &Site, last: Option<&LastTalk>) -> Vec<api::RequiredField> {
     let Some(last) = last else {

@@ -1,16 +1,16 @@
 //! The screen pop of a digital conversation, with the agent's choices of outcome, case type and transfer target.
 
 use strowger_api as api;
-use strowger_core::conversation::ConversationRow;
-use strowger_core::crm::case::{CaseList, read_case};
-use strowger_core::crm::merge::canonical_id;
-use strowger_core::ids::CustomerId;
-use strowger_core::ports::RowsRead;
-use strowger_core::site::{OutcomeRule, Site};
-use strowger_core::state::State;
+use strowger_model::conversation::ConversationRow;
+use strowger_model::crm::case::{CaseList, read_case};
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::CustomerId;
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{OutcomeRule, Site};
 use strowger_platform::masking::Mask;
 use strowger_site::record_kind::kind;
 use strowger_site::screen_pop_url;
+use strowger_state::State;
 
 use super::agent_scripts::conversation_script;
 use super::card::customer_card;

@@ -1,10 +1,10 @@
 //! Secret digits for which agents ask in a talk: those of the site, and whether they were right.
 
 use strowger_api as api;
-use strowger_core::call::{CallRow, LegRow};
-use strowger_core::desktop::notes::{SecureDtmfCapture, WrapUpSummary};
-use strowger_core::site::Site;
-use strowger_core::state::State;
+use strowger_model::call::{CallRow, LegRow};
+use strowger_model::desktop::notes::{SecureDtmfCapture, WrapUpSummary};
+use strowger_model::site::Site;
+use strowger_state::State;
 
 /// The results in a call.
 pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCaptureResult> {

@@ -1,11 +1,11 @@
 //! Extensions that have called an emergency service: somebody in the house should know, go there, and meet the
 //! helpers at the door.
 
-use strowger_core::limits::EMERGENCY_CALLED_BACK_MS;
-use strowger_core::security::usage::UsageRow;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::limits::EMERGENCY_CALLED_BACK_MS;
+use strowger_model::security::usage::UsageRow;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::operations::alarms::Finding;
 

@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use strowger_api as api;
-use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::cluster::address::NodeRow;
-use strowger_core::desktop::notes::NONE_GIVEN;
-use strowger_core::ids::{QueueName, TenantId, TrunkName};
-use strowger_core::limits::REGISTRATION_ALARM_MS;
-use strowger_core::operations::condition::{NodeAlarm, Severity};
-use strowger_core::site::TrunkSpec;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::{Destination, TrunkReachability, TrunkState};
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::cluster::address::NodeRow;
+use strowger_model::desktop::notes::NONE_GIVEN;
+use strowger_model::ids::{QueueName, TenantId, TrunkName};
+use strowger_model::limits::REGISTRATION_ALARM_MS;
+use strowger_model::operations::condition::{NodeAlarm, Severity};
+use strowger_model::site::TrunkSpec;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::{Destination, TrunkReachability, TrunkState};
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::backups;
 use crate::limits;

@@ -3,11 +3,11 @@
 //! Every node takes one a day, and each is one of the whole exchange. So the newest counts, and a single one that
 //! failed is told only because the machine may need a hand.
 
-use strowger_core::cluster::address::NodeRow;
-use strowger_core::limits::DAY_MS;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::cluster::address::NodeRow;
+use strowger_model::limits::DAY_MS;
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::alarms::Finding;
 
@@ -55,8 +55,8 @@ fn failed(node: &NodeRow) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::cluster::host::{BackupStatus, FailedBackup, HostReport};
-    use strowger_core::ids::NodeId;
+    use strowger_model::cluster::host::{BackupStatus, FailedBackup, HostReport};
+    use strowger_model::ids::NodeId;
 
     use super::*;
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::operations::job::{JobKind, QueueId, TARGET_REMOVED};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::operations::job::{JobKind, QueueId, TARGET_REMOVED};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::alarms::Finding;
 use crate::operations::job_inventory::{JobEntry, queue_of};

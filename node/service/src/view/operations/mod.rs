@@ -7,7 +7,7 @@ pub(crate) mod quarantine;
 pub mod restore_hold;
 
 use strowger_api as api;
-use strowger_core::operations::event::{EventRow, Value, event_position};
+use strowger_model::operations::event::{EventRow, Value, event_position};
 
 /// The event stored under `key`; `None` if this is not the key of an event.
 pub fn event(key: &[u8], row: EventRow) -> Option<api::Event> {

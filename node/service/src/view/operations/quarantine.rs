@@ -1,7 +1,7 @@
 //! The alarm for quarantined commands and deadlines.
 
-use strowger_core::operations::quarantine::{Panics, QUARANTINE_ALARM};
-use strowger_core::state::State;
+use strowger_model::operations::quarantine::{Panics, QUARANTINE_ALARM};
+use strowger_state::State;
 
 use super::alarms::Finding;
 

@@ -1,9 +1,9 @@
 //! Outbound work that is held after a restore, as the API shows it, and its alarm.
 
 use strowger_api as api;
-use strowger_core::operations::restore_hold::HeldWork;
-use strowger_core::state::State;
+use strowger_model::operations::restore_hold::HeldWork;
 use strowger_platform::fault::code;
+use strowger_state::State;
 
 use super::alarms::Finding;
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use strowger_api::{self as api, PercentEstimate};
-use strowger_core::outbound::campaign::CampaignRow;
-use strowger_core::outbound::response::{Funnel, ResponseCounts};
-use strowger_core::outbound::task::Task;
-use strowger_core::site::ContentSpec;
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::response::{Funnel, ResponseCounts};
+use strowger_model::outbound::task::Task;
+use strowger_model::site::ContentSpec;
 
 /// The normal quantile of a two-sided 95 % interval.
 const Z_95: f64 = 1.959_964;
@@ -147,7 +147,7 @@ fn rounded(estimate: PercentEstimate) -> PercentEstimate {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::site::VariantSpec;
+    use strowger_model::site::VariantSpec;
 
     use super::*;
 

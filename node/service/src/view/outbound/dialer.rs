@@ -1,12 +1,12 @@
 //! The predictive dialer's live statistics and compliance report.
 
 use strowger_api as api;
-use strowger_core::ids::CampaignName;
-use strowger_core::limits::{COMPLIANCE_DAYS, DAY_MS};
-use strowger_core::outbound::compliance::ComplianceRow;
-use strowger_core::site::DiallingMode;
-use strowger_core::state::{State, TenantKey};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{CampaignName, TenantKey};
+use strowger_model::limits::{COMPLIANCE_DAYS, DAY_MS};
+use strowger_model::outbound::compliance::ComplianceRow;
+use strowger_model::site::DiallingMode;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use crate::view::count;
 

@@ -1,12 +1,12 @@
 //! Views of lead lists, and of the lead data of tasks.
 
 use strowger_api as api;
-use strowger_core::ids::{CampaignName, TaskId, TenantId};
-use strowger_core::outbound::lead::Lead;
-use strowger_core::outbound::list::{LeadList, SweepAction, read_lists};
-use strowger_core::outbound::task::keys;
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::time::TimeMs;
+use strowger_model::ids::{CampaignName, TaskId, TenantId};
+use strowger_model::outbound::lead::Lead;
+use strowger_model::outbound::list::{LeadList, SweepAction, read_lists};
+use strowger_model::outbound::task::keys;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::time::TimeMs;
 
 use crate::limits::TASKS_LATER;
 

@@ -1,10 +1,10 @@
 //! Why nobody calls for a campaign although customers may be called.
 
-use strowger_core::acd::agent::AgentState;
-use strowger_core::ids::CampaignName;
-use strowger_core::named_enum;
-use strowger_core::site::{CampaignSpec, Site};
-use strowger_core::state::State;
+use strowger_model::acd::agent::AgentState;
+use strowger_model::ids::CampaignName;
+use strowger_model::named_enum;
+use strowger_model::site::{CampaignSpec, Site};
+use strowger_state::State;
 
 named_enum! {
     /// The reason why no agent can take a task now.

@@ -1,18 +1,18 @@
 //! Campaigns, their tasks, and opt-outs as the interface shows them.
 
 use strowger_api as api;
-use strowger_core::crm::formula::ExplanationLine;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::ids::{AgentId, CampaignName, TaskId, TenantId};
-use strowger_core::limits::TASKS_OF_ONE;
-use strowger_core::outbound::campaign::ListScan;
-use strowger_core::outbound::dial_result::MACHINE_OUTCOME;
-use strowger_core::outbound::recipient::is_address_key;
-use strowger_core::outbound::task::{Attempt, CallTask, OptOut, Task, TaskState, keys, read_task};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::site::{CampaignSpec, OutcomeRule, Site};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::formula::ExplanationLine;
+use strowger_model::ids::{AgentId, CampaignName, TaskId, TenantId};
+use strowger_model::limits::TASKS_OF_ONE;
+use strowger_model::outbound::campaign::ListScan;
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::outbound::recipient::is_address_key;
+use strowger_model::outbound::task::{Attempt, CallTask, OptOut, Task, TaskState, keys, read_task};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{CampaignSpec, OutcomeRule, Site};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
 
 use super::lead_lists::{self, HeldTasks};
 use super::stalled_campaign::stall_reason;
@@ -340,8 +340,8 @@ pub(crate) fn exclude_unavailable_tasks(
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::encoding::encode;
-    use strowger_core::ports::Row;
+    use strowger_model::encoding::encode;
+    use strowger_model::ports::Row;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Blocklist entries as the API shows them.
 
 use strowger_api as api;
-use strowger_core::pbx::blocklist::BlockRow;
+use strowger_model::pbx::blocklist::BlockRow;
 
 /// One entry.
 pub fn blocked_caller(row: &BlockRow) -> api::BlockedCaller {

@@ -1,11 +1,11 @@
 //! The stay of a caller where a number leads, in words: the wait in a queue, the phones of a ring group.
 
-use strowger_core::acd::agent::AgentRow;
-use strowger_core::ids::{GroupName, QueueName};
-use strowger_core::pbx::dial_plan::{Destination, FeatureCode};
-use strowger_core::site::{RingOrder, Site, Target, Treatment};
-use strowger_core::state::State;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::ids::{GroupName, QueueName};
+use strowger_model::pbx::dial_plan::{Destination, FeatureCode};
+use strowger_model::site::{RingOrder, Site, Target, Treatment};
 use strowger_site::range;
+use strowger_state::State;
 
 /// The fate of a caller who comes there now; `None` for a place that its name explains.
 pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -> Option<String> {
@@ -18,7 +18,7 @@ pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -
                 .ok()?;
             Some(format!(
                 "pages {}",
-                range::summarize(members.iter().map(strowger_core::ids::Extension::as_str))?
+                range::summarize(members.iter().map(strowger_model::ids::Extension::as_str))?
             ))
         }
         Destination::Closed(_) => {

@@ -2,11 +2,11 @@
 
 use jiff::civil::Date;
 use strowger_api as api;
-use strowger_core::pbx::business_hours::HoursSpec;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::{open_times_on, spans_of};
+use strowger_model::pbx::business_hours::HoursSpec;
+use strowger_model::time::TimeMs;
 use strowger_site::hours::format_spans;
+use strowger_state::State;
 
 /// Opening hours of every site.
 pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {

@@ -10,9 +10,9 @@ pub use self::hours::{hours, hours_day};
 use std::collections::BTreeMap;
 
 use strowger_api as api;
-use strowger_core::pbx::follow_me::FollowMe;
-use strowger_core::pbx::forwarding::ForwardWhen;
-use strowger_core::state::State;
+use strowger_model::pbx::follow_me::FollowMe;
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_state::State;
 
 use super::count;
 

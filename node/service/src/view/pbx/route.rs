@@ -1,22 +1,22 @@
 //! The way that a call would take: asked of the function that decides about real calls.
 
 use strowger_api as api;
-use strowger_core::call::{Caller, Cause};
-use strowger_core::ids::{Extension, HoursName, TrunkName};
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::pbx::business_hours::OpenTimes;
-use strowger_core::pbx::dial_plan::{
-    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, outbound_route_for,
-    route,
-};
-use strowger_core::pbx::forwarding::ForwardWhen;
-use strowger_core::site::{NumberSpec, Site, Target, TrunkSpec, WeightedEntry};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
 use strowger_dialplan::business_hours::open_times;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_model::call::{Caller, Cause};
+use strowger_model::ids::{Extension, HoursName, TrunkName};
+use strowger_model::number::DIGITS_MIN;
+use strowger_model::pbx::business_hours::OpenTimes;
+use strowger_model::pbx::dial_plan::{
+    Destination, FeatureCode, can_dial_out, hairpin_trunk, outbound_route, outbound_route_for,
+    route,
+};
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_model::site::{NumberSpec, Site, Target, TrunkSpec, WeightedEntry};
+use strowger_model::time::TimeMs;
 use strowger_site::range;
+use strowger_state::State;
 
 use super::destination;
 use crate::view::acd::outages;
@@ -488,7 +488,7 @@ fn refused(
 mod tests {
     use std::collections::BTreeMap;
 
-    use strowger_core::trunk::TrunkRow;
+    use strowger_model::trunk::TrunkRow;
 
     use super::*;
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use strowger_api as api;
-use strowger_core::ids::AgentId;
-use strowger_core::ports::RowsRead;
-use strowger_core::quality::review::{Evaluation, VOICE};
-use strowger_core::quality::scorecard::Scorecard;
-use strowger_core::quality::store::{ReviewIndex, reviews_by_index};
-use strowger_core::quality::{ReviewRow, ReviewState};
-use strowger_core::site::Site;
-use strowger_core::time::TimeMs;
-use strowger_core::training::TrainingRow;
+use strowger_model::ids::AgentId;
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::review::{Evaluation, VOICE};
+use strowger_model::quality::scorecard::Scorecard;
+use strowger_model::quality::store::{ReviewIndex, reviews_by_index};
+use strowger_model::quality::{ReviewRow, ReviewState};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_model::training::TrainingRow;
 
 use super::acd::agent_name;
 use crate::security::access_scope::AccessScope;

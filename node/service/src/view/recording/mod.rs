@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use strowger_api as api;
-use strowger_core::ids::{AgentId, RecordingId};
-use strowger_core::ports::{RowsRead, Table};
-use strowger_core::recording::{RecordingRow, Review};
-use strowger_core::state::decode_row;
-use strowger_core::time::TimeMs;
-use strowger_core::voicemail::mailbox::VoicemailRow;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, RecordingId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::recording::{RecordingRow, Review};
+use strowger_model::time::TimeMs;
+use strowger_model::voicemail::mailbox::VoicemailRow;
 
 use crate::limits;
 use crate::security::access_scope::AccessScope;

@@ -1,17 +1,17 @@
 //! Limits of calls outside as operators see them, and sources that are held back.
 
 use strowger_api as api;
-use strowger_core::call::Caller;
-use strowger_core::ids::{HoursName, TenantId, TrunkName};
-use strowger_core::limits::CALLS_OUT;
-use strowger_core::pbx::dial_plan::Destination;
-use strowger_core::security::ban::BanRow;
-use strowger_core::security::spending::{Limit, LimitHit, Payer, SpendingRow, Spent};
-use strowger_core::site::{LimitSpec, Site};
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
+use strowger_model::call::Caller;
+use strowger_model::ids::{HoursName, TenantId, TrunkName};
+use strowger_model::limits::CALLS_OUT;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::security::ban::BanRow;
+use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, Spent};
+use strowger_model::site::{LimitSpec, Site};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_site::limit::{barring_reason, format_amount};
+use strowger_state::State;
 
 use crate::view::count;
 use crate::view::operations::alarms::Finding;
@@ -230,7 +230,7 @@ mod tests {
     use std::sync::Arc;
 
     use jiff::tz::TimeZone;
-    use strowger_core::state::SiteRow;
+    use strowger_model::site::row::SiteRow;
 
     use super::*;
     use crate::view::pbx::route::RouteDryRun;

@@ -1,15 +1,15 @@
 //! Targets and canaries in the API, the alarms, `why` and `route test`.
 
 use strowger_api as api;
-use strowger_core::pbx::dial_plan::Destination;
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::statistics::tally::Subject;
-use strowger_core::targets::canary::{CanaryMark, CanaryRow};
-use strowger_core::targets::metric::Measurement;
-use strowger_core::targets::{Goal, TargetRow, TargetSpec};
-use strowger_core::time::TimeMs;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::targets::canary::{CanaryMark, CanaryRow};
+use strowger_model::targets::metric::Measurement;
+use strowger_model::targets::{Goal, TargetRow, TargetSpec};
+use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
+use strowger_state::State;
 use strowger_statistics::targets::TargetMeasurement;
 use strowger_statistics::visibility::Visibility;
 

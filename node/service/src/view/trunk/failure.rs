@@ -1,8 +1,8 @@
 //! Says which trunk failed a call and why, since the caller's status alone looks like a local restriction.
 
-use strowger_core::call::cdr::CdrRow;
-use strowger_core::call::{Cause, DesiredLegState, Disposition, LegRole};
-use strowger_core::trunk::UNREACHABLE;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole};
+use strowger_model::trunk::UNREACHABLE;
 use strowger_sip::message::reason_phrase;
 
 /// `None` unless the call's last leg failed at a trunk.

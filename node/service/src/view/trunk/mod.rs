@@ -3,9 +3,9 @@
 pub(crate) mod failure;
 
 use strowger_api as api;
-use strowger_core::state::State;
-use strowger_core::time::TimeMs;
-use strowger_core::trunk::TrunkRow;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::TrunkRow;
+use strowger_state::State;
 
 use super::count;
 

@@ -1,9 +1,9 @@
 //! Delegated campaigns: who owns one, and which queues, agents, numbers, flows and accounts it may use.
 
 use serde_json::Value;
-use strowger_core::ids::{ClientName, QueueName};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::{Subscriber, strip_separators};
+use strowger_model::ids::{ClientName, QueueName};
 use strowger_platform::fault::OperatorError;
 
 use super::campaign_limits::{self, inherited};

@@ -1,7 +1,7 @@
 //! What an editor may read: the objects in scope, their editable keys, and suggested values for forms.
 
 use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects, SiteSection};
-use strowger_core::site::Target;
+use strowger_model::site::Target;
 use strowger_platform::fault::OperatorError;
 
 use super::client_admin::is_owned;

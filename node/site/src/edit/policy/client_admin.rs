@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use strowger_api::{EditOp, SiteEdit};
-use strowger_core::ids::ClientName;
-use strowger_core::site::{PrivacyLevel, Site};
+use strowger_model::ids::ClientName;
+use strowger_model::site::{PrivacyLevel, Site};
 use strowger_platform::fault::OperatorError;
 
 use super::{Editor, forbidden};

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
-use strowger_core::ids::{AgentId, Extension, QueueName};
-use strowger_core::pbx::dial_plan::emergency_service;
-use strowger_core::site::{IvrTarget, Script, Site, Target};
+use strowger_model::ids::{AgentId, Extension, QueueName};
+use strowger_model::pbx::dial_plan::emergency_service;
+use strowger_model::site::{IvrTarget, Script, Site, Target};
 use strowger_platform::fault::OperatorError;
 
 use super::{Editor, Snapshot, TARGET_KEYS, snapshot};

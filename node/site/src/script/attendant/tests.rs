@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strowger_core::ivr::flow::MenuAnswer;
+use strowger_model::ivr::flow::MenuAnswer;
 
 use super::*;
 use crate::ParsedSite;

@@ -15,7 +15,7 @@ const OPUS: &str = "96 0 97\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:97 telephone
 
 fn terms() -> MediaPolicy {
     MediaPolicy {
-        call: strowger_core::ids::CallId(1),
+        call: strowger_model::ids::CallId(1),
         address: Ipv4Addr::LOCALHOST.into(),
         seen_as: Ipv4Addr::LOCALHOST.into(),
         codecs: Vec::new(),

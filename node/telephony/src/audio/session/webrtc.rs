@@ -10,8 +10,8 @@
 //! Without the keys, because the node died during the handshake, the browser is offered another way and shakes
 //! hands again.
 
-use strowger_core::srtp::SrtpKeys;
 use strowger_media::{Engine, WebRtcParams, webrtc};
+use strowger_model::srtp::SrtpKeys;
 use strowger_sip::sdp::{self, LocalMedia, Media, NegotiatedMedia, WebRtcAttributes};
 
 use super::MediaSession;
@@ -135,10 +135,10 @@ impl MediaSession {
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::call::Codec;
-    use strowger_core::ids::LegId;
-    use strowger_core::site::{EncryptionPolicy, TrunkDtmfMode};
     use strowger_media::{EngineConfig, MasterKey, PortPriority, Suite};
+    use strowger_model::call::Codec;
+    use strowger_model::ids::LegId;
+    use strowger_model::site::{EncryptionPolicy, TrunkDtmfMode};
     use strowger_sip::dialog::Role;
 
     use super::super::StoredSdp;
@@ -159,7 +159,7 @@ mod tests {
 
     fn terms() -> MediaPolicy {
         MediaPolicy {
-            call: strowger_core::ids::CallId(1),
+            call: strowger_model::ids::CallId(1),
             address: [127, 0, 0, 1].into(),
             seen_as: [127, 0, 0, 1].into(),
             codecs: Vec::new(),

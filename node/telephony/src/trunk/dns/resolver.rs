@@ -14,8 +14,8 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::rr::RData;
 use hickory_resolver::proto::rr::rdata::SRV;
-use strowger_core::site::WeightedEntry;
-use strowger_core::trunk::weighted_order;
+use strowger_model::site::WeightedEntry;
+use strowger_model::trunk::weighted_order;
 use strowger_sip::transport::Protocol;
 
 use super::Host;

@@ -1,8 +1,8 @@
 //! One call of the history: its summary, timeline, notes and legs.
 
 use strowger_api::Cdr;
-use strowger_core::ivr::speech::Language;
 use strowger_document::{Cell, Document, Section, Table};
+use strowger_model::ivr::speech::Language;
 use strowger_reporting::format::{NONE, translator};
 use strowger_service::reader::Reader;
 

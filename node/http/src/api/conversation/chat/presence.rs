@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use strowger_core::conversation::Participant;
-use strowger_core::ids::InteractionId;
+use strowger_model::conversation::Participant;
+use strowger_model::ids::InteractionId;
 use strowger_service::NodeContext;
 use strowger_service::conversation::presence::{Page, Side, set_typing};
 use strowger_service::conversation::presence_monitor::VISITOR_TTL;

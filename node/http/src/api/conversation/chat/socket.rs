@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use axum::extract::ws::{Message, WebSocket};
 use serde::de::DeserializeOwned;
-use strowger_core::conversation::WakeTopic;
+use strowger_model::conversation::WakeTopic;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;

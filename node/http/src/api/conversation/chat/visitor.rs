@@ -2,16 +2,15 @@
 
 mod picture;
 
-use strowger_core::acd::web_callback::WebCallback;
-use strowger_core::conversation::{
+use strowger_dialplan::phone;
+use strowger_model::acd::web_callback::WebCallback;
+use strowger_model::command::Command;
+use strowger_model::conversation::{
     ConversationAction, ConversationParty, ConversationRow, InboundMessage, InboundRouting,
     Message, MessageContent, MessageId, MessageSender, read,
 };
-use strowger_core::ids::{AgentId, InteractionId};
-use strowger_core::site::Site;
-use strowger_core::state::State;
-use strowger_core::state::command::Command;
-use strowger_dialplan::phone;
+use strowger_model::ids::{AgentId, InteractionId};
+use strowger_model::site::Site;
 use strowger_platform::fault::code;
 use strowger_platform::secrets::secret_hash;
 use strowger_service::conversation;
@@ -20,6 +19,7 @@ use strowger_service::conversation::presence::Side;
 use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
 use strowger_service::view::acd::agent_name;
+use strowger_state::State;
 
 use super::admission::Client;
 use super::protocol::{Action, Frame, NewMessage};

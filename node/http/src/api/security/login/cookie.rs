@@ -4,7 +4,7 @@
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, header};
-use strowger_core::security::user::SESSION_MS;
+use strowger_model::security::user::SESSION_MS;
 use strowger_platform::fault::code;
 use strowger_service::error::ApiError;
 

@@ -13,8 +13,8 @@ use axum::{Json, Router, middleware};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use strowger_api as api;
-use strowger_core::security::access::Role;
-use strowger_core::security::user::{Credential, SESSION_MS};
+use strowger_model::security::access::Role;
+use strowger_model::security::user::{Credential, SESSION_MS};
 use strowger_platform::masking::MaskExempt;
 use strowger_service::error::{self, ApiError, Body};
 use strowger_service::reader::{ApiState, Bypass};
@@ -27,7 +27,7 @@ use crate::api::listen::Peer;
 /// Bytes of an unauthenticated request body: enough for the longest password in JSON escapes.
 const BODY_BYTES_MAX: usize = 8 << 10;
 /// Lifetime of a cookie with a reader token: wallboards run unattended.
-const WALLBOARD_COOKIE_MS: u64 = 365 * strowger_core::limits::DAY_MS;
+const WALLBOARD_COOKIE_MS: u64 = 365 * strowger_model::limits::DAY_MS;
 const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
                       object-src 'none'; require-trusted-types-for 'script'";
 

@@ -1,11 +1,11 @@
 //! A visitor's picture. Every limit but the file's type and size is checked before the body is read.
 
 use axum::body::{Body, Bytes, to_bytes};
-use strowger_core::conversation::{
+use strowger_model::conversation::{
     ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read,
 };
-use strowger_core::ids::InteractionId;
-use strowger_core::ports::RowsRead;
+use strowger_model::ids::InteractionId;
+use strowger_model::ports::RowsRead;
 use strowger_platform::fault::code;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;

@@ -1,4 +1,0 @@
-//! An outsourcer's clients: attribution of calls, quotas and retention.
-
-pub mod rules;
-pub mod storage;

@@ -1,5 +1,0 @@
-//! The rules of clients.
-
-mod attribution;
-mod quotas;
-mod retention;

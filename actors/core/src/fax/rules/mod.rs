@@ -1,3 +1,0 @@
-//! Rules of fax lines.
-
-mod dispatch;

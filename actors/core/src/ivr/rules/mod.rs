@@ -1,3 +1,0 @@
-//! IVR: the rules that `apply` runs.
-
-pub(crate) mod lookups;

@@ -1,4 +1,0 @@
-//! Rules of quality reviews.
-
-pub(crate) mod actions;
-pub(crate) mod intake;

@@ -1,3 +1,0 @@
-//! Call recording: the stages of a call.
-
-pub(crate) mod replaying;

@@ -1,3 +1,0 @@
-//! The call stage of training calls.
-
-pub(crate) mod script;

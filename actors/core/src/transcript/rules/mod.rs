@@ -1,3 +1,0 @@
-//! Transcripts: the rules that `apply` runs.
-
-pub(crate) mod jobs;

@@ -1,7 +1,0 @@
-//! Voicemail: mailboxes, deposit and retrieval.
-
-pub mod mailbox;
-pub mod pin;
-pub mod prompts;
-pub mod rules;
-pub mod stages;

@@ -1,0 +1,211 @@
+//! Measures one queued call in `apply`, from arrival to end, with few and with many agents, and the
+//! size of its row.
+//!
+//! Rows are a map here, so the figures are the decision, the encoding and the hash,
+//! without storage. Run with `cargo bench -p strowger-engine --bench apply`.
+
+use std::time::{Duration, Instant};
+
+use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
+use strowger_kit::rows::Copy;
+use strowger_kit::site;
+use strowger_kit::world::{World, answered, ended};
+use strowger_model::acd::skill::SkillRule;
+use strowger_model::call::Cause;
+use strowger_model::command::codec::encode_command;
+use strowger_model::command::{Command, Observation};
+use strowger_model::encoding::encode_row;
+use strowger_model::ids::{AgentId, CallId, Extension};
+use strowger_model::ports::{EntryMeta, Proposal, RequestId};
+use strowger_model::site::{ExtensionSpec, NumberSpec, QueueSpec, Strategy, Target};
+
+/// A contact centre with this many agents at work, in a queue without wrap-up, so that it is the
+/// same before and after a call.
+fn centre(agents: u32) -> World {
+    let mut site = site::site();
+    site.agents.clear();
+    for n in 0..agents {
+        let extension = (2_000 + n).to_string();
+        let line = ExtensionSpec {
+            contact: None,
+            qualify_s: None,
+            calls_out: None,
+            ..ExtensionSpec::default()
+        };
+        site.extensions
+            .insert(Extension::from(extension.as_str()), line);
+        let spec = site::agent_spec(Some(&extension), &["sales"], true);
+        site.agents.insert(AgentId::from(format!("agent{n}")), spec);
+    }
+    let mut world = World::with_site(site);
+    world.register("1001", "desk", 7_200);
+    for n in 0..agents {
+        world.register(&(2_000 + n).to_string(), "desk", 7_200);
+    }
+    world
+}
+
+/// Commits one call from arrival to end, each step in an entry of its own. Returns the entries.
+fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
+    let from = world.log.len();
+    let reply = world.invite_at(1, "1001", "4009");
+    let call: CallId = world.arrived.pop().unwrap_or_else(|| panic!("{reply:?}"));
+    let (near, far) = (world.caller_leg(call), world.far_leg(call));
+    let steps: [Vec<Observation>; 4] = [
+        vec![answered(near)],
+        vec![answered(far)],
+        vec![ended(near, Cause::NORMAL)],
+        vec![ended(far, Cause::NORMAL)],
+    ];
+    for observations in steps {
+        world.observe(call, observations);
+    }
+    world.log.split_off(from)
+}
+
+fn row_bytes() {
+    let mut world = centre(5);
+    world.invite_at(1, "1001", "4009");
+    let call = world.arrived[0];
+    println!(
+        "CallRow, offered:  {:>5} bytes, checkpoints left out",
+        encode_row(&world.row(call)).len()
+    );
+    let (near, far) = (world.caller_leg(call), world.far_leg(call));
+    world.observe(call, vec![answered(near), answered(far)]);
+    println!(
+        "CallRow, bridged:  {:>5} bytes, checkpoints left out",
+        encode_row(&world.row(call)).len()
+    );
+    world.observe(
+        call,
+        vec![ended(near, Cause::NORMAL), ended(far, Cause::NORMAL)],
+    );
+    println!(
+        "CdrRow:            {:>5} bytes",
+        encode_row(&world.cdr(call)).len()
+    );
+}
+
+/// Measures an assignment with many agents and queues: the arrival that is offered at once, and the
+/// end of the call, each an entry of its own, while others wait in vain. The time must not grow
+/// with the callers and agents that the event does not concern.
+fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
+    let mut site = site::site();
+    let device = |n: u32| format!("sip:a{n}@127.0.0.91");
+    let name = |n: u32| format!("q{}", n % queues);
+    site.queues = (0..queues)
+        .map(|n| {
+            let mut spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
+            // The last queue asks for a skill that nobody has.
+            if n + 1 == queues {
+                spec.skills = SkillRule::AtLeast("none".into(), 1);
+            }
+            (name(n).into(), spec)
+        })
+        .collect();
+    site.numbers = (0..queues)
+        .map(|n| {
+            let target = Target::Queue(name(n).into());
+            let number = NumberSpec {
+                target,
+                public: true,
+                greeting: None,
+                hours: None,
+                record: None,
+                alerting: Default::default(),
+            };
+            (format!("5{n:03}"), number)
+        })
+        .collect();
+    site.agents = (0..agents)
+        .map(|n| {
+            let mut spec = site::agent_spec(None, &[], true);
+            spec.contact = Some(device(n));
+            spec.queues = (0..10).map(|k| name(n + k).into()).collect();
+            (AgentId::from(format!("a{n}")), spec)
+        })
+        .collect();
+    let mut world = World::with_site_unchecked(site);
+    let stuck = format!("5{:03}", queues - 1);
+    for _ in 0..waiting {
+        world.invite_at(1, "anonymous", &stuck);
+    }
+    let mut spent = [Duration::ZERO; 2];
+    for n in 0..rounds {
+        let to = format!("5{:03}", n % (queues - 1));
+        let begun = Instant::now();
+        world.invite_at(1, "anonymous", &to);
+        spent[0] += begun.elapsed();
+        let Some(call) = world.arrived.pop() else {
+            return;
+        };
+        let legs: Vec<_> = world.row(call).legs.iter().map(|leg| leg.id).collect();
+        assert_eq!(legs.len(), 2, "offered at once");
+        let gone = legs.iter().map(|leg| ended(*leg, Cause::CANCELLED));
+        let gone: Vec<Observation> = gone.collect();
+        let begun = Instant::now();
+        world.observe(call, gone);
+        spent[1] += begun.elapsed();
+    }
+    let [offered, freed] = spent.map(|all| all.as_secs_f64() * 1e6 / f64::from(rounds));
+    println!(
+        "{agents} agents x {queues} queues, {waiting} wait: arrival and offer {offered:.0} us, \
+         end {freed:.0} us, {:.0} assignments/s",
+        1e6 / (offered + freed),
+    );
+    let agent = world.state(|state| state.agents.values().next().map(encode_row));
+    println!("AgentRow: {:>5} bytes", agent.map_or(0, |row| row.len()));
+    if let Some(call) = world.arrived.first() {
+        let bytes = encode_row(&world.row(*call)).len();
+        println!("CallRow, waiting:  {bytes:>5} bytes, checkpoints left out");
+    }
+}
+
+fn lives(bench: &mut Criterion) {
+    row_bytes();
+    assignments(50, 5, 0, 2_000);
+    assignments(500, 50, 0, 2_000);
+    // The time for each, from a tenth of the largest contact centre to the whole of it.
+    for size in [1_000, 3_000, 10_000] {
+        assignments(size, 50, size, 2_000);
+    }
+    for agents in [5, 50] {
+        let mut world = centre(agents);
+        let rows = world.copy.rows.clone();
+        let entries = life(&mut world);
+        bench.bench_function(
+            &format!("life of a queued call, {agents} agents"),
+            |bench| {
+                let begin = || Copy::restored(&rows);
+                let whole = |mut copy: Copy| {
+                    for (meta, batch) in &entries {
+                        copy.apply(*meta, batch);
+                    }
+                    copy
+                };
+                bench.iter_batched(begin, whole, BatchSize::LargeInput);
+            },
+        );
+    }
+    let tick = vec![Proposal {
+        request: RequestId {
+            node: 9,
+            incarnation: 1,
+            sequence: 1,
+        },
+        command: encode_command(&Command::Tick),
+    }];
+    let mut world = centre(50);
+    let mut index = world.index;
+    bench.bench_function("a tick with nothing due", |bench| {
+        bench.iter(|| {
+            index += 1;
+            let stamp_ms = world.now;
+            world.copy.apply(EntryMeta { index, stamp_ms }, &tick)
+        });
+    });
+}
+
+criterion_group!(benches, lives);
+criterion_main!(benches);

@@ -1,0 +1,513 @@
+//! Agents: sign-in and sign-out, pauses, wrap-up, and the events that report their state.
+
+use strowger_model::acd::agent::{AgentActivity, AgentState, MISSED};
+use strowger_model::call::{CallRow, Cause};
+use strowger_model::command::Rejection;
+use strowger_model::conversation::WakeTopic;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId, Extension, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::security::access::Role;
+use strowger_state::Wake;
+use strowger_state::pbx::station::unknown_agent;
+
+use crate::Engine;
+
+impl Engine {
+    /// Signs an agent in at the given extension, else at the site's.
+    pub(crate) fn sign_in(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        extension: Option<Extension>,
+    ) -> Result<(), Rejection> {
+        let site = self.site(&key.0).cloned();
+        let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {}", key.1)))?;
+        let station = extension.or_else(|| spec.extension.clone());
+        if let (Some(wanted), Some(site)) = (&station, &site) {
+            if !site.extensions.contains_key(wanted) {
+                return Err(Rejection::NotFound(format!("extension {wanted}")));
+            }
+            if let Some(other) = self.other_at(&(key.0.clone(), wanted.clone()), &key.1) {
+                return Err(Rejection::Conflict(format!(
+                    "agent {other} is signed in at extension {wanted}"
+                )));
+            }
+        }
+        let now = self.state.meta.now;
+        let by_supervisor = self.state.batch.role == Some(Role::Supervisor);
+        let seated_by_other = by_supervisor && station != spec.extension;
+        self.recheck_station_recordings(key);
+        self.leave_station(key);
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            if !agent.signed_in {
+                agent.signed_in = true;
+                agent.calls = 0;
+                agent.talk_ms = 0;
+                (agent.inbox.accepted, agent.inbox.handle_ms) = (0, 0);
+                agent.missed = 0;
+                agent.idle_since = now;
+            }
+            agent.paused = None;
+            agent.unreachable_until = None;
+            agent
+                .hot_desk
+                .take_if(|desk| station.as_ref() != Some(&*desk));
+            if agent.extension != station {
+                for member in agent.memberships.values_mut() {
+                    (member.labels.interface, member.labels.state_interface) = (None, None);
+                }
+            }
+            agent.extension = station;
+            agent.seated_by_other = seated_by_other;
+            agent.answers_promptly = false;
+            agent.inbox.mark_present();
+        }
+        self.recheck_station_recordings(key);
+        self.claim_agent_station(key);
+        self.update_memberships(
+            key,
+            |member| !member.is_active(),
+            |member| (member.has_left, member.paused) = (false, None),
+        );
+        Ok(())
+    }
+
+    /// Another agent who is signed in at this extension.
+    fn other_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
+        self.state
+            .stations
+            .get(station)
+            .into_iter()
+            .flatten()
+            .find(|other| {
+                *other != agent
+                    && self
+                        .state
+                        .agents
+                        .get(&(station.0.clone(), (*other).clone()))
+                        .is_some_and(|row| row.signed_in)
+            })
+    }
+
+    /// Signs an agent out and back to the site's extension, where the next sign-in by
+    /// feature code is expected; a live call goes on.
+    pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let site = self.site(&key.0);
+        let home = site
+            .and_then(|site| site.agents.get(&key.1))
+            .and_then(|spec| spec.extension.clone());
+        self.recheck_station_recordings(key);
+        self.leave_station(key);
+        let agent = self.state.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
+        // Otherwise `*11` would sign the agent in at the hot desk again without a PIN.
+        let was_hot_desk = agent.hot_desk.take().is_some();
+        agent.extension = home.or_else(|| agent.extension.take().filter(|_| !was_hot_desk));
+        agent.signed_in = false;
+        agent.memberships.clear();
+        agent.manual_wrap_up = None;
+        agent.paused = None;
+        agent.missed = 0;
+        agent.workplace.help = None;
+        agent.workplace.messages.clear();
+        if matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            agent.activity = AgentActivity::Idle;
+        }
+        self.claim_agent_station(key);
+        self.record_missing_outcome(key);
+        Ok(())
+    }
+
+    /// Pauses an agent; takes effect after a live call. If the site lists reasons, it must be one
+    /// of them.
+    pub(crate) fn pause(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        reason: String,
+    ) -> Result<(), Rejection> {
+        self.check_signed_in(key)?;
+        let reason = self.pause_code(&key.0, reason)?;
+        let now = self.state.meta.now;
+        let agent = self.state.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
+        agent.paused = Some(reason.clone());
+        if agent.shown == AgentState::Paused {
+            // A pause for another reason is timed separately.
+            agent.close_interval(now);
+            let fields = [("state", "paused".into()), ("reason", reason.into())];
+            self.event("agent.state", &key.1, fields);
+            self.begin_pause(key);
+        }
+        Ok(())
+    }
+
+    /// Validates a reason code, or supplies the default.
+    pub(crate) fn pause_code(
+        &self,
+        tenant: &TenantId,
+        reason: String,
+    ) -> Result<String, Rejection> {
+        let listed = self.site(tenant).map(|site| site.pauses.as_slice());
+        let listed = listed.unwrap_or_default();
+        // No reason given means the first one listed, as with the feature code.
+        let reason = match listed.first() {
+            Some(first) if reason.is_empty() => first.reason.clone(),
+            None if reason.is_empty() => "operator".to_owned(),
+            _ => reason,
+        };
+        let known = listed.is_empty() || listed.iter().any(|pause| pause.reason == reason);
+        if !known {
+            let words: Vec<&str> = listed.iter().map(|pause| pause.reason.as_str()).collect();
+            let words = words.join(", ");
+            let what = format!("\"{reason}\" is no reason for a pause; there are {words}");
+            return Err(Rejection::Conflict(what));
+        }
+        Ok(reason)
+    }
+
+    /// The reason for a pause by feature code, by its place in the site's list; a fixed word when
+    /// the site lists none.
+    pub(crate) fn pause_reason(&self, tenant: &TenantId, place: usize) -> Option<String> {
+        let pauses = &self.site(tenant)?.pauses;
+        if pauses.is_empty() {
+            return (place == 0).then(|| String::from("phone"));
+        }
+        pauses.get(place).map(|pause| pause.reason.clone())
+    }
+
+    /// If the state shown is now a pause, its limit runs from here.
+    fn begin_pause(&mut self, key: &TenantKey<AgentId>) {
+        self.count_agent_time(key);
+        let now = self.state.meta.now;
+        let Some(agent) = self.state.agents.get(key) else {
+            return;
+        };
+        let reason = self.not_ready_reason(agent);
+        let reason = reason
+            .as_ref()
+            .filter(|_| agent.shown == AgentState::Paused);
+        let spec = reason.and_then(|reason| self.site(&key.0)?.pause(reason));
+        let counted = reason.and_then(|reason| self.pause_category(key, reason));
+        let productive = spec.is_some_and(|pause| pause.productive);
+        let until = spec
+            .and_then(|pause| pause.limit_ms)
+            .map(|limit| now.plus(limit));
+        if let Some(until) = until {
+            self.state
+                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        }
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            agent.pause_until = until;
+            agent.overdue = false;
+            agent.productive = productive;
+            agent.counted_pause = counted;
+        }
+    }
+
+    /// Lengthens the wrap-up under way.
+    pub(crate) fn extend_wrap_up(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        by_ms: u64,
+    ) -> Result<(), Rejection> {
+        let latest = self.state.meta.now.plus(limits::WRAP_MAX_MS);
+        let agent = self
+            .state
+            .agents
+            .get(key)
+            .ok_or_else(|| unknown_agent(key))?;
+        let AgentActivity::WrapUp(until) = agent.activity else {
+            let what = format!("agent {} is not in wrap-up", key.1);
+            return Err(Rejection::Conflict(what));
+        };
+        let until = until.max(until.plus(by_ms).min(latest));
+        let now = self.state.meta.now;
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            agent.activity = AgentActivity::WrapUp(until);
+            if let Some(last) = &mut agent.workplace.last {
+                let wraps_until = last.wraps_until.max(now).plus(by_ms);
+                last.wraps_until = wraps_until.min(latest);
+            }
+        }
+        self.state
+            .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        Ok(())
+    }
+
+    /// Gives a waiting caller another priority.
+    pub(crate) fn prioritize(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        weight: i64,
+    ) -> Result<(), Rejection> {
+        self.check_waits(tenant, call)?;
+        self.set_queue_priority(call, weight);
+        let visit = self
+            .state
+            .calls
+            .get(&call)
+            .and_then(|row| row.visit.as_ref());
+        let shown = visit.map_or(0, |visit| visit.priority).to_string();
+        self.event("call.prioritized", call, [("weight", shown.into())]);
+        Ok(())
+    }
+
+    /// Places a waiting caller anew among the others of the queue, by this priority.
+    pub(crate) fn set_queue_priority(&mut self, call: CallId, weight: i64) {
+        let Some(row) = self.state.calls.get_mut(&call) else {
+            return;
+        };
+        let tenant = row.tenant.clone();
+        let Some(visit) = &mut row.visit else {
+            return;
+        };
+        let before = visit.priority;
+        visit.priority = weight.clamp(-limits::PRIORITY_MAX, limits::PRIORITY_MAX);
+        visit.put_back = 0;
+        let queue = (tenant, visit.queue.clone());
+        let (priority, since, order) = (visit.priority, visit.since, visit.order);
+        if let Some(line) = self.state.lines.get_mut(&queue) {
+            line.remove(before, since, order);
+            line.insert(priority, since, order);
+        }
+    }
+
+    /// Keeps a waiting caller for an agent, for as long as the queue grants.
+    pub(crate) fn set_preferred_agent(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+        agent: AgentId,
+    ) -> Result<(), Rejection> {
+        self.check_waits(tenant, call)?;
+        if !self.reserve_for_agent(call, &agent) {
+            let what = format!("agent {agent} cannot be waited for in this queue now");
+            return Err(Rejection::Conflict(what));
+        }
+        if let Some(visit) = self.queue_entry_mut(call) {
+            visit.preferred = Some(agent.clone());
+        }
+        self.event(
+            "call.preferred",
+            call,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        Ok(())
+    }
+
+    /// Refuses an action on a call that does not wait in a queue.
+    pub(crate) fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
+        let row = self
+            .state
+            .calls
+            .get(&call)
+            .filter(|row| row.tenant == *tenant);
+        let row = row.ok_or_else(|| Rejection::NotFound(call.to_string()))?;
+        if row.visit.is_none() || !row.is_waiting() {
+            return Err(Rejection::Conflict(format!("{call} does not wait")));
+        }
+        Ok(())
+    }
+
+    /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
+    pub(crate) fn set_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        self.check_signed_in(key)?;
+        self.check_can_end_wrap_up(key)?;
+        self.end_not_ready(key);
+        let agent = self.state.agents.get_mut(key);
+        let agent = agent.ok_or_else(|| unknown_agent(key))?;
+        if agent.inbox.away {
+            self.state
+                .batch
+                .wakes
+                .push(Wake::Conversation(WakeTopic::Inbox(key.1.clone())));
+        }
+        agent.inbox.mark_present();
+        agent.manual_wrap_up = None;
+        agent.unreachable_until = None;
+        agent.missed = 0;
+        if matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            agent.activity = AgentActivity::Idle;
+            agent.idle_since = self.state.meta.now;
+        }
+        self.record_missing_outcome(key);
+        Ok(())
+    }
+
+    /// A deadline of an agent may have passed: for wrap-up, for a pause, or for a failed phone.
+    pub(crate) fn agent_due(&mut self, key: &TenantKey<AgentId>) {
+        let now = self.state.meta.now;
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        if agent.activity == AgentActivity::Idle
+            || matches!(agent.activity, AgentActivity::WrapUp(_))
+        {
+            if matches!(agent.activity, AgentActivity::WrapUp(until) if until <= now) {
+                agent.activity = AgentActivity::Idle;
+                agent.idle_since = now;
+            }
+            if agent.unreachable_until.is_some_and(|until| until <= now) {
+                agent.unreachable_until = None;
+            }
+        }
+        if !agent.overdue && agent.pause_until.is_some_and(|until| until <= now) {
+            agent.overdue = true;
+            let reason = Value::from(agent.paused.clone());
+            self.event("agent.pause_overdue", &key.1, [("reason", reason)]);
+        }
+        self.record_missing_outcome(key);
+    }
+
+    /// Frees the agent of `call`: to wrap-up after a talk, else to idle.
+    pub(crate) fn release_agent(&mut self, key: &TenantKey<AgentId>, call: &CallRow) {
+        let now = self.state.meta.now;
+        let talk = call.talk_of(&key.1, now);
+        // An agent who took the caller over from a colleague wraps up for the same queue.
+        let queue = talk
+            .queue
+            .as_ref()
+            .or_else(|| call.transferred_from_queue());
+        let wrap_ms = self.wrap_up_ms(key, call, queue);
+        let last = self.build_last_talk(key, call, (queue, wrap_ms));
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        if agent.activity == AgentActivity::Talking(call.id) {
+            agent.talk_ms += talk.talk_ms;
+        }
+        match agent.activity {
+            // The customer of a callback never answered, or the caller had hung up before the two could
+            // hear each other: there is nothing to wrap up, and the agent's turn for the next caller
+            // stays as it was.
+            AgentActivity::Talking(at)
+                if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) =>
+            {
+                agent.activity = AgentActivity::Idle;
+            }
+            AgentActivity::Talking(at) if at == call.id => {
+                let until = last.wrap_up_ends_at();
+                agent.workplace.last = Some(last);
+                if until > now && agent.signed_in {
+                    agent.activity = AgentActivity::WrapUp(until);
+                    self.state
+                        .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+                    self.mark_fields_pending(key);
+                } else {
+                    agent.activity = AgentActivity::Idle;
+                    agent.idle_since = now;
+                    self.record_missing_outcome(key);
+                }
+            }
+            AgentActivity::Offered(at) if at == call.id => agent.activity = AgentActivity::Idle,
+            _ => {}
+        }
+    }
+
+    /// An offer was not taken: count it and pause the agent when that is too often.
+    pub(crate) fn count_missed(&mut self, key: &TenantKey<AgentId>, max: u32) {
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        agent.missed += 1;
+        if max > 0 && agent.missed >= max {
+            let missed = agent.missed;
+            agent.paused = Some(format!("{MISSED}{missed}"));
+            agent.missed = 0;
+            self.event(
+                "agent.missed",
+                &key.1,
+                [("missed", Value::from(u64::from(missed)))],
+            );
+        }
+    }
+
+    pub(crate) fn claim_agent_station(&mut self, key: &TenantKey<AgentId>) {
+        let Some(extension) = self
+            .state
+            .agents
+            .get(key)
+            .and_then(|agent| agent.extension.clone())
+        else {
+            return;
+        };
+        self.state
+            .stations
+            .entry((key.0.clone(), extension))
+            .or_default()
+            .insert(key.1.clone());
+    }
+
+    pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
+        let Some(extension) = self
+            .state
+            .agents
+            .get(key)
+            .and_then(|agent| agent.extension.clone())
+        else {
+            return;
+        };
+        let station = (key.0.clone(), extension);
+        self.wake_watchers(&station);
+        if let Some(agents) = self.state.stations.get_mut(&station) {
+            agents.remove(&key.1);
+            if agents.is_empty() {
+                self.state.stations.remove(&station);
+            }
+        }
+    }
+
+    /// Says in an event, once, when the state shown of a touched agent has changed.
+    pub(crate) fn emit_agent_states(&mut self) {
+        for key in std::mem::take(&mut self.state.batch.noted) {
+            let Some(agent) = self.state.agents.get(&key) else {
+                continue;
+            };
+            let state = self.agent_state(agent);
+            if state == agent.shown {
+                continue;
+            }
+            if agent.shown == AgentState::WrapUp {
+                let last = agent.workplace.last.as_ref();
+                let last = last.map(|last| last.call);
+                self.state.batch.own_crm.wrapped_up.extend(last);
+            }
+            let reason = match state {
+                AgentState::Paused => self.not_ready_reason(agent),
+                AgentState::NoPhone => Some(self.no_phone_reason(agent)),
+                _ => None,
+            };
+            self.turn_agent(&key, state);
+            let fields = [
+                ("state", state.as_str().into()),
+                ("reason", Value::from(reason)),
+            ];
+            self.event("agent.state", &key.1, fields);
+        }
+        // A state that is shown changes nothing for the rules.
+        self.state.agents.take_pending();
+    }
+
+    /// Counts the time of the state shown so far and shows another one.
+    fn turn_agent(&mut self, key: &TenantKey<AgentId>, state: AgentState) {
+        let now = self.state.meta.now;
+        self.count_agent_time(key);
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        agent.close_interval(now);
+        agent.transition_to(state, now);
+        self.begin_pause(key);
+    }
+}
+
+/// True if the only talk of a call was none: the caller's BYE has crossed the answer. The call counts as
+/// answered all the same, since an answer is final (RFC 3261 §9.1).
+fn left_unheard(call: &CallRow) -> bool {
+    let caller = call.caller().filter(|leg| leg.answered_at.is_some());
+    let cause = caller.and_then(|leg| leg.cause);
+    cause == Some(Cause::CANCELLED) && call.transfers.is_empty()
+}

@@ -1,0 +1,426 @@
+//! Assignment: after each change of an agent or a caller, waiting callers are offered to ready
+//! agents, in the order of the callers' turns.
+//!
+//! Invariants: after each command, no caller seeks an agent while one is ready who may serve this
+//! caller; only queues that the command concerns are looked at. Strangers from whom nothing comes do not
+//! seek: see `strangers`.
+
+use std::collections::BTreeMap;
+
+use strowger_model::acd::assignment::Precedence;
+use strowger_model::acd::dispatch::{AgentSearch, PoolCursor, PoolScan, RoutingRequest};
+use strowger_model::call::CallRow;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId, TenantKey};
+use strowger_model::limits;
+use strowger_model::site::Strategy;
+
+use crate::Engine;
+
+impl Engine {
+    /// Offers waiting calls to ready agents as far as either has changed.
+    pub(crate) fn assign_calls(&mut self) {
+        self.assign_within(limits::ASSIGN_ROUNDS);
+    }
+
+    /// The same in at most so many rounds.
+    fn assign_within(&mut self, rounds: usize) {
+        for round in 0.. {
+            self.place_changed();
+            let searches = self.state.dispatch.take_dirty();
+            if searches.is_empty() {
+                return;
+            }
+            if round == rounds {
+                return self.search_later(&searches);
+            }
+            self.pair(searches);
+        }
+    }
+
+    /// Leaves these searches to a tick. Their deadlines are rows, so that a node which starts anew
+    /// meanwhile decides like the others.
+    fn search_later(&mut self, searches: &[AgentSearch]) {
+        let now = self.state.meta.now;
+        for search in searches {
+            let next = self
+                .state
+                .dispatch
+                .next_caller(search, PoolCursor::Start, self.pool_scan());
+            let Some((_, caller, _)) = next else { continue };
+            let deadline = if self.queued_callback(caller).is_some() {
+                Deadline::Callback(caller)
+            } else {
+                Deadline::Call(caller)
+            };
+            self.state
+                .set_deadline(now.plus(limits::ASSIGN_AGAIN_MS), deadline);
+        }
+    }
+
+    /// Brings the pools up to date with the rows that have changed.
+    fn place_changed(&mut self) {
+        // Agents first: an agent who has left work frees the callers kept for this agent for
+        // others.
+        for key in self.state.agents.take_pending() {
+            self.advance_manual_wrap_up(&key);
+            self.place_agent(&key);
+            self.state.batch.noted.insert(key);
+        }
+        let mut seekers = self.state.calls.take_pending();
+        for call in &seekers {
+            self.update_segments(*call);
+            self.update_recording(*call);
+            self.track_room_notices(*call);
+            self.update_monitors(*call);
+        }
+        seekers.extend(self.state.callbacks.take_pending());
+        for seeker in seekers {
+            self.place_call(seeker);
+        }
+    }
+
+    fn place_agent(&mut self, key: &TenantKey<AgentId>) {
+        let presence = self.presence_of(key);
+        let working = presence.as_ref().is_some_and(|one| one.working);
+        let serves_all = presence
+            .as_ref()
+            .is_some_and(|one| one.overrides.excluded.is_empty());
+        self.state.dispatch.update_agent(key, presence);
+        self.update_agent_lanes(key);
+        if working && serves_all {
+            return;
+        }
+        // Callers kept for this agent would wait in vain, so anybody suitable may serve them now.
+        let meant: Vec<CallId> = self.state.dispatch.reserved_for(key).collect();
+        for call in meant {
+            if working {
+                self.drop_ineligible_preference(call);
+            } else if let Some(visit) = self.queue_entry_mut(call) {
+                visit.meant_until = None;
+            }
+        }
+    }
+
+    fn place_call(&mut self, call: CallId) {
+        let callback = self.state.callbacks.get(&call);
+        let seeker =
+            callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
+        let caller = || {
+            self.state
+                .calls
+                .get(&call)
+                .and_then(|row| self.seeker_of(row))
+        };
+        // A caller who took a callback has left the queue; the id then stands for the callback.
+        let seeker = seeker.or_else(caller);
+        self.state.dispatch.update_request(call, seeker);
+    }
+
+    /// A site has been put in force: pools are made anew, and everybody is looked at.
+    pub(crate) fn rebuild_dispatch(&mut self) {
+        let waiting: Vec<CallId> = self
+            .state
+            .waiting
+            .values()
+            .flat_map(BTreeMap::values)
+            .copied()
+            .collect();
+        for call in &waiting {
+            self.advance_rule_steps(*call);
+        }
+        self.state.dispatch = self.derived_dispatch();
+        for call in waiting {
+            self.drop_ineligible_preference(call);
+        }
+        self.state.dispatch.mark_all_dirty();
+        self.rebuild_lanes();
+    }
+
+    /// Like `State::rebuild_dispatch` for a site with the same pools, where only the routing requests can change.
+    pub(crate) fn refresh_routing_requests(&mut self) {
+        let calls = self.state.waiting.values().flat_map(BTreeMap::values);
+        let waiting: Vec<CallId> = calls.chain(self.state.callbacks.keys()).copied().collect();
+        for call in waiting {
+            self.place_call(call);
+        }
+        self.state.dispatch.mark_all_dirty();
+        self.refresh_lane_requests();
+    }
+
+    fn seeker_of(&self, row: &CallRow) -> Option<RoutingRequest> {
+        let visit = row.visit.as_ref()?;
+        let queue = (row.tenant.clone(), visit.queue.clone());
+        self.seeker_in(row, &queue, &self.state.dispatch)
+    }
+
+    /// Serves callers in the order of their turns over all these searches.
+    fn pair(&mut self, searches: Vec<AgentSearch>) {
+        let mut heads: BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)> = BTreeMap::new();
+        for search in searches {
+            self.push_head(&mut heads, search, PoolCursor::Start);
+        }
+        while let Some(((precedence, call), (search, cursor))) = heads.pop_last() {
+            let agents = self.select_agents(&search, call);
+            if let Some(first) = agents.first() {
+                let callback = self.queued_callback(call).map(|row| row.tenant.clone());
+                let tenant = callback.clone().or_else(|| {
+                    let row = self.state.calls.get(&call);
+                    row.map(|row| row.tenant.clone())
+                });
+                if callback.is_some() {
+                    self.start_callback(call, &search, first);
+                } else {
+                    self.offer_call(call, &search, &agents);
+                }
+                let is_undialled = tenant.as_ref().is_some_and(|tenant| {
+                    agents
+                        .iter()
+                        .all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
+                });
+                for agent in agents {
+                    if let Some(tenant) = tenant.clone() {
+                        self.place_agent(&(tenant, agent));
+                    }
+                }
+                self.place_call(call);
+                if is_undialled && matches!(search, AgentSearch::Pool(_)) {
+                    // These agents have left the pool, and the caller keeps the turn.
+                    heads.insert((precedence, call), (search, cursor));
+                    continue;
+                }
+            }
+            let more = match &search {
+                AgentSearch::Pool(id) => self
+                    .state
+                    .dispatch
+                    .pool(*id)
+                    .is_some_and(|pool| !pool.ready.is_empty()),
+                // The agent is busy now or cannot be reached: the other callers kept for
+                // this agent go on waiting.
+                AgentSearch::Agent(_) => false,
+            };
+            if more {
+                self.push_head(&mut heads, search, cursor);
+            }
+        }
+    }
+
+    pub(crate) fn pool_scan(&self) -> PoolScan {
+        PoolScan {
+            now: self.state.meta.now,
+            ranks_late_aged: self.has_level(3),
+        }
+    }
+
+    fn push_head(
+        &self,
+        heads: &mut BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)>,
+        search: AgentSearch,
+        cursor: PoolCursor,
+    ) {
+        let next = self
+            .state
+            .dispatch
+            .next_caller(&search, cursor, self.pool_scan());
+        if let Some((precedence, call, cursor)) = next {
+            heads.insert((precedence, call), (search, cursor));
+        }
+    }
+
+    /// The agents who are offered this caller: none, one, or several by ring-all.
+    pub(crate) fn select_agents(&self, search: &AgentSearch, call: CallId) -> Vec<AgentId> {
+        let callback = self.queued_callback(call).is_some();
+        if !callback && !self.state.calls.contains_key(&call) {
+            return Vec::new();
+        }
+        match search {
+            AgentSearch::Agent(key) => {
+                let ready = self
+                    .state
+                    .dispatch
+                    .presence(key)
+                    .is_some_and(|one| one.ready.is_some());
+                let fits = ready && self.is_ready_now(key);
+                fits.then(|| key.1.clone()).into_iter().collect()
+            }
+            AgentSearch::Pool(id) => {
+                let Some(pool) = self.state.dispatch.pool(*id) else {
+                    return Vec::new();
+                };
+                let most = match pool.strategy {
+                    Strategy::RingAll if !callback => limits::RING_ALL_AGENTS,
+                    _ => 1,
+                };
+                let mut agents: Vec<AgentId> = self
+                    .eligible_agents(pool, call)
+                    .take(most)
+                    .cloned()
+                    .collect();
+                if agents.len() > 1 {
+                    let penalty = |agent: &AgentId| {
+                        let presence = self
+                            .state
+                            .dispatch
+                            .presence(&(pool.queue.0.clone(), agent.clone()));
+                        presence.map(|one| one.penalty_in(pool))
+                    };
+                    let lowest = agents.first().and_then(penalty);
+                    agents.retain(|agent| penalty(agent) == lowest);
+                }
+                agents
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::net::IpAddr;
+    use std::sync::Arc;
+
+    use super::*;
+    use strowger_model::call::Caller;
+    use strowger_model::command::{CallArrived, Command, Reply, SiteApply};
+    use strowger_model::ids::QueueName;
+    use strowger_model::ids::{Extension, NodeId, TenantId};
+    use strowger_model::ports::FEATURE_LEVEL;
+    use strowger_model::ports::{Row, Rows, RowsRead, Table};
+    use strowger_model::site::{AgentSpec, ExtensionSpec, NumberSpec, QueueSpec, Site, Target};
+
+    const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(127, 0, 1, 1));
+
+    /// A disk that keeps nothing.
+    struct Forgetful;
+
+    impl RowsRead for Forgetful {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            Vec::new()
+        }
+    }
+
+    impl Rows for Forgetful {
+        fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
+
+        fn delete(&mut self, _: Table, _: &[u8]) {}
+    }
+
+    /// Carries out a command without the rules that follow from it.
+    fn carry_out(state: &mut Engine, command: Command) -> Reply {
+        state.meta.index += 1;
+        state.execute(&mut Forgetful, command)
+    }
+
+    /// A queue with one agent, who is ready as soon as the site is in force.
+    fn site() -> Site {
+        let queue = QueueName::from("support");
+        let agent = AgentSpec {
+            contact: Some("sip:amy@127.0.0.91".to_owned()),
+            queues: BTreeSet::from([queue.clone()]),
+            signed_in: true,
+            qualify_s: 0,
+            ..AgentSpec::default()
+        };
+        let number = NumberSpec {
+            target: Target::Queue(queue.clone()),
+            public: true,
+            greeting: None,
+            hours: None,
+            record: None,
+            alerting: Default::default(),
+        };
+        let spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
+        let caller = (Extension::from("1001"), ExtensionSpec::default());
+        Site {
+            tenant: TenantId::from("acme"),
+            service_addresses: vec![ADDRESS],
+            extensions: BTreeMap::from([caller]),
+            numbers: BTreeMap::from([("4008".to_owned(), number)]),
+            queues: BTreeMap::from([(queue, spec)]),
+            agents: BTreeMap::from([(AgentId::from("amy"), agent)]),
+            ..Site::default()
+        }
+    }
+
+    /// An exchange of one node with that site.
+    fn exchange() -> Engine {
+        let mut state = Engine::default();
+        let node = Command::NodeUp {
+            node: NodeId(1),
+            incarnation: 1,
+            address: IpAddr::from([127, 0, 2, 1]),
+            version: String::new(),
+            level: FEATURE_LEVEL,
+            witness: false,
+        };
+        assert_eq!(carry_out(&mut state, node), Reply::Done);
+        let site = Command::SiteApply(SiteApply {
+            site: Arc::new(site()),
+            text: String::new(),
+            base: 0,
+            secrets: Vec::new(),
+            times: Vec::new(),
+        });
+        assert_eq!(carry_out(&mut state, site), Reply::Site { version: 1 });
+        state.assign_calls();
+        state
+    }
+
+    /// 1001 calls the queue.
+    fn call(state: &mut Engine) -> CallId {
+        let arrived = CallArrived {
+            tenant: TenantId::from("acme"),
+            address: ADDRESS,
+            node: NodeId(1),
+            epoch: state.addresses[&ADDRESS].epoch,
+            from: Caller {
+                number: "1001".to_owned(),
+                display: String::new(),
+                extension: Some(Extension::from("1001")),
+                trunk: None,
+                e164: None,
+                hidden: false,
+            },
+            to: "4008".to_owned(),
+            sip_call_id: "a".to_owned(),
+            remote: None,
+            called: None,
+            checkpoint: None,
+            replaces: None,
+            known_as: Vec::new(),
+            data: Default::default(),
+            is_stranger: false,
+            received_at: None,
+            source: None,
+            ack: Default::default(),
+        };
+        match carry_out(state, Command::CallArrived(arrived)) {
+            Reply::Call { call, .. } => call,
+            refused => panic!("the call is admitted: {refused:?}"),
+        }
+    }
+
+    #[test]
+    fn callers_left_over_are_offered_by_a_later_tick() {
+        let mut state = exchange();
+        let call = call(&mut state);
+        let offers = |state: &Engine| {
+            let visit = state.calls[&call].visit.as_ref();
+            visit.map_or(0, |visit| visit.offers.len())
+        };
+        state.assign_within(0);
+        assert_eq!(offers(&state), 0);
+        assert_eq!(state.dispatch, state.derived_dispatch(), "as after a start");
+
+        state.flush(&mut Forgetful);
+        state.meta.now = state.meta.now.plus(limits::ASSIGN_AGAIN_MS);
+        assert_eq!(carry_out(&mut state, Command::Tick), Reply::Done);
+        state.assign_calls();
+        assert_eq!(offers(&state), 1);
+    }
+}

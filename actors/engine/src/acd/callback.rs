@@ -1,0 +1,285 @@
+//! Callbacks: taken by key, dialled when their turn comes, tried again, given up.
+//!
+//! Invariants: an attempt begins with a commit and a callback has at most one under way, so
+//! nobody is dialled twice; the agent of an attempt is kept until the customer answers or
+//! the attempt is over; a callback ends when the customer answers, after the last attempt,
+//! when it is taken back, or with its queue.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::acd::callback::{CallbackRow, CallbackState, owner_key};
+use strowger_model::acd::outage;
+use strowger_model::breaker::dial::{Refund, Refunds};
+use strowger_model::call::{CallRow, Caller, Disposition, SkippedAgent};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId, MailboxName, QueueName, RecordingId, TenantKey};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+
+impl Engine {
+    /// The number dialled for a call that goes out: the one to which the site sends the caller, the
+    /// one that the caller dialled, or that of the customer to be called back.
+    pub(crate) fn dialled_number(&self, site: &Site, call: &CallRow) -> String {
+        if let Some(outside) = &call.outside {
+            return outside.clone();
+        }
+        let row = call
+            .callback
+            .and_then(|origin| self.state.callbacks.get(&origin));
+        let Some(row) = row else {
+            return call.to.clone();
+        };
+        self.callback_number(site, row, &call.from)
+    }
+
+    pub(crate) fn callback_number(&self, site: &Site, row: &CallbackRow, from: &Caller) -> String {
+        let rule = site.queues.get(&row.queue);
+        let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
+        let is_found = rule.map_or(row.from_outage, |rule| rule.prefix.is_empty());
+        let found = is_found.then(|| self.callback_dial_string(&row.tenant, from));
+        if let Some(found) = found.flatten() {
+            return found;
+        }
+        let prefix = rule.map_or("", |rule| rule.prefix.as_str());
+        format!("{prefix}{}", from.number)
+    }
+
+    /// Turn and priority of the callback that a caller has in a queue.
+    pub(crate) fn callback_position(
+        &self,
+        id: CallId,
+        queue: &QueueName,
+    ) -> Option<(u64, TimeMs, i64)> {
+        let call = self.state.calls.get(&id)?;
+        let origin = self.callback_of_caller(&call.tenant, queue, &self.served_party(call))?;
+        let row = self.state.callbacks.get(&origin)?;
+        Some((row.order, row.since, row.priority))
+    }
+
+    /// Brings the index up to date with a callback that has changed.
+    pub(crate) fn index_callback(&mut self, id: CallId) {
+        if let Some(row) = self.state.callbacks.get(&id) {
+            self.state.callback_index.upsert(row);
+        }
+    }
+
+    /// Removes a callback.
+    pub(crate) fn drop_callback(&mut self, id: CallId) -> Option<CallbackRow> {
+        let row = self.state.callbacks.remove(&id)?;
+        self.state.callback_index.remove(&row);
+        // The place is free at once, since a caller may take it within the same log entry.
+        self.state.dispatch.update_request(id, None);
+        Some(row)
+    }
+
+    /// Keeps a callback whose queue offers none any more, in case the site is rolled back.
+    pub(crate) fn suspend_callback(&mut self, id: CallId) {
+        let until = self.state.meta.now.plus(limits::REMOVED_KEPT_MS);
+        let Some(row) = self.drop_callback(id).filter(|_| self.has_level(2)) else {
+            return self.event("callback.given_up", id, []);
+        };
+        let state = CallbackState::Suspended { until };
+        self.state.callbacks.insert(CallbackRow { state, ..row });
+        self.index_callback(id);
+        self.state.set_deadline(until, Deadline::Callback(id));
+        self.event("callback.suspended", id, []);
+    }
+
+    /// Nothing can be done for a callback now: it is looked at again soon.
+    pub(crate) fn back_off_callback(&mut self, origin: CallId) {
+        self.rest_callback(origin, self.state.meta.now.plus(limits::UNREACHABLE_MS));
+    }
+
+    pub(crate) fn rest_callback(&mut self, origin: CallId, until: TimeMs) {
+        if let Some(row) = self.state.callbacks.get_mut(&origin) {
+            row.state = CallbackState::Resting { until };
+            self.state.set_deadline(until, Deadline::Callback(origin));
+            self.index_callback(origin);
+        }
+    }
+
+    /// The oldest message in the mailbox of the queue that this customer has left and nobody has heard.
+    pub(crate) fn unheard_voicemail(&self, callback: &CallbackRow) -> Option<RecordingId> {
+        let (tenant, queue) = (&callback.tenant, &callback.queue);
+        let owner = owner_key(tenant, queue, &callback.from)?;
+        let mailbox = MailboxName::from(queue.as_str());
+        let at = |id| (tenant.clone(), mailbox.clone(), RecordingId(id));
+        let mut rows = self.state.messages.range(at(0)..=at(u64::MAX));
+        let found = rows.find(|(_, row)| {
+            let is_own = owner_key(tenant, queue, &row.from).as_ref() == Some(&owner);
+            is_own
+                && row.removal.is_none()
+                && row.is_message()
+                && row.heard_at.is_none()
+                && !row.is_lost
+        });
+        found.map(|(_, row)| row.id)
+    }
+
+    /// The customer has come to the queue in this call, before an agent has heard the message: the callback
+    /// rests until the call is over.
+    pub(crate) fn postpone_callback(&mut self, id: CallId, came_in: CallId) {
+        let call = self.state.calls.get(&came_in);
+        let has_talked = call.is_some_and(|call| call.agent.is_some());
+        let row = self.state.callbacks.get(&id);
+        let message = row.and_then(|row| self.unheard_voicemail(row));
+        if let Some(row) = self.state.callbacks.get_mut(&id) {
+            (row.came_in, row.has_talked) = (Some(came_in), has_talked);
+            row.message = message.or(row.message);
+        }
+        self.back_off_callback(id);
+        // The caller has the place now.
+        self.state.dispatch.update_request(id, None);
+    }
+
+    /// Frees the agent kept for an attempt. An agent who was rung is free when the agent's leg has
+    /// ended.
+    pub(crate) fn release_reserved_agent(&mut self, row: &CallbackRow, call: CallId) {
+        let Some(agent) = row.state.agent() else {
+            return;
+        };
+        let attempt = self.state.calls.get(&call);
+        if attempt.is_some_and(|attempt| Self::has_live_agent_leg(attempt, agent)) {
+            return;
+        }
+        let key: TenantKey<AgentId> = (row.tenant.clone(), agent.clone());
+        self.count_agent_time(&key);
+        if let Some(agent) = self.state.agents.get_mut(&key)
+            && agent.activity == AgentActivity::Offered(call)
+        {
+            agent.activity = AgentActivity::Idle;
+        }
+    }
+
+    /// A call for a callback is over: an attempt without an answer, which another one
+    /// follows unless it was the last, or an offer to an agent that was broken off.
+    pub(crate) fn finish_callback_attempt(
+        &mut self,
+        id: CallId,
+        origin: Option<CallId>,
+        (how, refund): (Disposition, Option<Refund>),
+    ) {
+        let Some(row) = origin
+            .and_then(|origin| self.state.callbacks.get(&origin))
+            .filter(|row| row.state.call() == Some(id))
+            .cloned()
+        else {
+            return;
+        };
+        if let CallbackState::Offered { agent, .. } = &row.state {
+            if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
+                kept.state = CallbackState::Waiting;
+            }
+            if how != Disposition::NodeLost {
+                // The offer was hung up by hand, so the same agent is not rung again at once.
+                self.skip_agent_for_callback(row.id, agent);
+            }
+            return self.index_callback(row.id);
+        }
+        self.release_reserved_agent(&row, id);
+        let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
+        let fallback = row.from_outage.then(outage::default_callback);
+        let rule = spec.and_then(|spec| spec.treatment.callback.as_ref().or(fallback.as_ref()));
+        if let Some((refund, pause_ms)) = refund.zip(rule.map(|rule| rule.pause_ms)) {
+            if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
+                (kept.attempts, kept.refunds) = (row.attempts.saturating_sub(1), refund.refunds);
+            }
+            let fields = [
+                ("call", Value::from(id.to_string())),
+                ("reason", refund.reason.into()),
+            ];
+            self.event("callback.refunded", row.id, fields);
+            return self.rest_callback(
+                row.id,
+                self.state
+                    .meta
+                    .now
+                    .plus(refund.delay_ms.unwrap_or(pause_ms)),
+            );
+        }
+        // If the customer has left another message meanwhile, the attempts begin anew for that.
+        let has_message = self.unheard_voicemail(&row).is_some();
+        let attempts = if has_message { 0 } else { row.attempts };
+        let next = rule.filter(|rule| attempts < rule.attempts);
+        let next = next.map(|rule| self.state.meta.now.plus(rule.pause_ms));
+        let fields = [
+            ("call", Value::from(id.to_string())),
+            ("attempt", u64::from(row.attempts).into()),
+        ];
+        match next {
+            Some(until) => {
+                self.event("callback.missed", row.id, fields);
+                if let Some(kept) = self.state.callbacks.get_mut(&row.id) {
+                    kept.state = CallbackState::Resting { until };
+                    (kept.attempts, kept.refunds) = (attempts, Refunds::default());
+                }
+                self.state.set_deadline(until, Deadline::Callback(row.id));
+                self.index_callback(row.id);
+            }
+            None if rule.is_none() && self.has_level(2) => self.suspend_callback(row.id),
+            None => {
+                self.event("callback.given_up", row.id, fields);
+                self.drop_callback(row.id);
+            }
+        }
+    }
+
+    /// A callback may have rested long enough, or an agent have been passed over for it.
+    pub(crate) fn callback_due(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let is_live = |id: CallId| {
+            self.state
+                .calls
+                .get(&id)
+                .is_some_and(|call| !call.is_over())
+        };
+        let came_in = self.state.callbacks.get(&id).and_then(|row| row.came_in);
+        let is_here = is_live(id) || came_in.is_some_and(is_live);
+        let Some(row) = self.state.callbacks.get_mut(&id) else {
+            return;
+        };
+        if let CallbackState::Suspended { until } = row.state {
+            if until <= now {
+                self.drop_callback(id);
+                self.event("callback.given_up", id, []);
+            }
+            return;
+        }
+        if is_here && row.message.is_some() && row.state.call().is_none() {
+            // The caller has left the message in a flow, and is still in that call, or has called again.
+            return self.back_off_callback(id);
+        }
+        let is_held = self
+            .state
+            .meta
+            .restore_hold
+            .covers(&HeldWork::Callbacks, id.index());
+        if !is_held && matches!(row.state, CallbackState::Resting { until } if until <= now) {
+            row.state = CallbackState::Waiting;
+        }
+        for passed in &mut row.passed_over {
+            passed.until = passed.until.filter(|until| *until > now);
+        }
+        self.index_callback(id);
+    }
+
+    /// An agent is not asked to take a callback again for a while, and then only when every other
+    /// agent has been asked.
+    pub(crate) fn skip_agent_for_callback(&mut self, origin: CallId, agent: &AgentId) {
+        let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
+        let Some(row) = self.state.callbacks.get_mut(&origin) else {
+            return;
+        };
+        row.passed_over.retain(|passed| passed.agent != *agent);
+        row.passed_over.push(SkippedAgent {
+            agent: agent.clone(),
+            until: Some(until),
+        });
+        self.state.set_deadline(until, Deadline::Callback(origin));
+        self.index_callback(origin);
+    }
+}

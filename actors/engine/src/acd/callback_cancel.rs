@@ -1,0 +1,80 @@
+//! Callbacks that are taken back: by an operator, or because the customer has called the queue
+//! again.
+//!
+//! Invariants: a customer who is served as a caller is not called back as well, but an agent still hears the
+//! message that the customer has left. An attempt under way ends with its callback, and the agent kept for it
+//! is free.
+
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::call::{Cause, Disposition};
+use strowger_model::command::Rejection;
+use strowger_model::ids::{CallId, QueueName, TenantId};
+use strowger_model::operations::event::Value;
+
+use crate::Engine;
+
+impl Engine {
+    /// An operator takes a callback back.
+    pub(crate) fn cancel_callback_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
+        // The answer is the same as for a callback that never existed.
+        let row = self.state.callbacks.get(&id);
+        if row.is_none_or(|row| row.tenant != *tenant) {
+            return Err(Rejection::NotFound(format!("callback {id}")));
+        }
+        self.cancel_callback(id, None);
+        Ok(())
+    }
+
+    /// The customer waits in the queue as the caller of `call`, or is served there, and so is not
+    /// called back. If nobody has heard the customer's message, that waits until the call is over.
+    pub(crate) fn supersede_callback(&mut self, call: CallId) {
+        let Some(row) = self.state.calls.get(&call) else {
+            return;
+        };
+        let Some(visit) = &row.visit else { return };
+        let origin = self.callback_of_caller(&row.tenant, &visit.queue, &self.served_party(row));
+        let Some(row) = origin.and_then(|origin| self.state.callbacks.get(&origin)) else {
+            return;
+        };
+        if self.unheard_voicemail(row).is_none() {
+            return self.cancel_callback(row.id, Some(call));
+        }
+        let row = row.clone();
+        self.postpone_callback(row.id, call);
+        self.end_attempt(&row);
+    }
+
+    /// True while a call waits in this queue.
+    pub(crate) fn is_waiting_in(&self, call: CallId, queue: &QueueName) -> bool {
+        let row = self.state.calls.get(&call).filter(|row| row.is_waiting());
+        let visit = row.and_then(|row| row.visit.as_ref());
+        visit.is_some_and(|visit| visit.queue == *queue)
+    }
+
+    /// Takes a callback back, with the attempt under way.
+    pub(crate) fn cancel_callback(&mut self, id: CallId, by: Option<CallId>) {
+        let Some(row) = self.drop_callback(id) else {
+            return;
+        };
+        let why = if by.is_some() { "caller" } else { "command" };
+        let fields = [
+            ("queue", Value::from(row.queue.as_str())),
+            ("by", why.into()),
+            ("call", by.map(|call| call.to_string()).into()),
+        ];
+        self.event("callback.withdrawn", id, fields);
+        self.end_attempt(&row);
+    }
+
+    /// Ends the attempt that was under way for a callback.
+    fn end_attempt(&mut self, row: &CallbackRow) {
+        if let Some(call) = row.state.call() {
+            self.release_reserved_agent(row, call);
+            self.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
+        }
+    }
+}

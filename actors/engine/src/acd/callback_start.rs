@@ -1,0 +1,166 @@
+//! Callbacks begin: a caller takes one instead of waiting, and the queue calls that customer back in turn. Their
+//! rows and their order are kept by [`callback`](crate::acd::callback).
+
+use strowger_model::acd::callback::{CallbackRow, CallbackState};
+use strowger_model::acd::dispatch::AgentSearch;
+use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
+use strowger_model::ids::{AgentId, CallId, HoursName, QueueName, TenantKey};
+use strowger_model::ivr::speech::Announcement;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::security::tenure::NameKind;
+use strowger_model::site::{CallbackOrder, Site};
+
+use crate::Engine;
+
+impl Engine {
+    /// A waiting caller takes a callback; false when the caller may not, or not yet.
+    pub(crate) fn request_callback(&mut self, id: CallId) -> bool {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get(&id) else {
+            return false;
+        };
+        let (Some(rule), Some(visit)) = (self.callback_rule(call), call.visit.as_ref()) else {
+            return false;
+        };
+        if now.since(visit.entered_at) < rule.after_ms {
+            return false;
+        }
+        // A customer whom an extension has called and passed on knows the number of that extension.
+        let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
+        let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
+        let known = if was_called {
+            &call.from.number
+        } else {
+            &call.to
+        };
+        let row = CallbackRow {
+            order: visit.order,
+            since: visit.since,
+            priority: visit.priority,
+            step: visit.step,
+            customer: call.customer.clone(),
+            data: call.data.clone(),
+            ..CallbackRow::new(
+                id,
+                call.tenant.clone(),
+                visit.queue.clone(),
+                self.served_party(call),
+                known.clone(),
+                now,
+            )
+        };
+        // A caller who asks twice is called once, at the place of the first request.
+        let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
+        let stands = stands.is_some();
+        if !stands && self.state.callbacks.len() >= limits::CALLBACKS {
+            return false;
+        }
+        let language = self
+            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
+            .map(|spec| spec.treatment.language)
+            .unwrap_or_default();
+        self.cancel_offers(id);
+        self.dequeue_call(id, Disposition::CallbackTaken);
+        let ending = (Disposition::CallbackTaken, Cause::NORMAL);
+        self.announce_and_hang_up(id, (language, Announcement::CallbackKept), ending);
+        let fields = [
+            ("queue", Value::from(row.queue.as_str())),
+            ("number", row.from.number.as_str().into()),
+        ];
+        self.event("callback.taken", id, fields);
+        if !stands {
+            // In a flow before, the caller may have left a message for another queue. One call is enough, and that
+            // message stays in its mailbox.
+            self.drop_callback(id);
+            self.state.callbacks.insert(row);
+            self.index_callback(id);
+        }
+        true
+    }
+
+    /// Hours have opened or closed: callbacks that go by them take part again, or no more.
+    pub(crate) fn apply_callback_hours(&mut self, hours: &TenantKey<HoursName>) {
+        let Some(site) = self.site(&hours.0).cloned() else {
+            return;
+        };
+        for (name, spec) in &site.queues {
+            let rule = spec.treatment.callback.as_ref();
+            if rule.and_then(|rule| rule.hours.as_ref()) == Some(&hours.1) {
+                let queue = (hours.0.clone(), name.clone());
+                for callback in self.state.callback_index.queued(&queue) {
+                    self.state.callbacks.mark_pending(&callback);
+                }
+                self.stop_asking(&queue);
+            }
+        }
+    }
+
+    /// An agent is free for a callback. Either the customer is dialled while the agent is kept for
+    /// the answer, or the agent is rung first.
+    pub(crate) fn start_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
+        if self.hold_callback(origin).is_some() {
+            return;
+        }
+        let row = self.state.callbacks.get(&origin);
+        // The agent hears the message before the customer is dialled.
+        let has_message = row.is_some_and(|row| row.message.is_some());
+        let queue = row.map(|row| (row.tenant.clone(), row.queue.clone()));
+        let spec = queue.and_then(|queue| self.queue_spec(&queue));
+        let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
+        match rule.map(|rule| rule.first) {
+            _ if has_message => self.offer_callback(origin, search, agent),
+            Some(CallbackOrder::Agent) => self.offer_callback(origin, search, agent),
+            Some(CallbackOrder::Customer) | None => self.begin_callback_attempt(origin, agent),
+        }
+    }
+
+    /// A site has been put in force: callbacks of queues that offer none any more are suspended,
+    /// and those of queues that offer them again resume. An attempt in progress goes on.
+    pub(crate) fn reconcile_callbacks(&mut self, site: &Site) {
+        let tenures = self.tenures(&site.tenant);
+        let stands = |row: &CallbackRow| {
+            let is_own = tenures.has_custody_of(NameKind::Queue, row.queue.as_str(), row.id.0);
+            let spec = site.queues.get(&row.queue).filter(|_| is_own);
+            spec.is_some_and(|spec| spec.treatment.callback.is_some() || row.from_outage)
+                || matches!(row.state, CallbackState::Dialling { .. })
+        };
+        let is_suspended = |row: &CallbackRow| matches!(row.state, CallbackState::Suspended { .. });
+        let rows = self
+            .state
+            .callbacks
+            .values()
+            .filter(|row| row.tenant == site.tenant);
+        let changed = rows.filter(|row| stands(row) == is_suspended(row));
+        let changed: Vec<_> = changed
+            .map(|row| (row.id, stands(row), row.state.call()))
+            .collect();
+        for (id, resumes, offer) in changed {
+            if resumes {
+                self.back_off_callback(id);
+            } else {
+                self.suspend_callback(id);
+            }
+            if let Some(offer) = offer {
+                self.clear_call(offer, (Disposition::Rejected, Cause::REMOVED));
+            }
+        }
+        for name in site.queues.keys() {
+            self.stop_asking(&(site.tenant.clone(), name.clone()));
+        }
+    }
+
+    /// Takes back the offers of callbacks of a queue that may not be dialled now.
+    fn stop_asking(&mut self, queue: &TenantKey<QueueName>) {
+        if self.is_callback_window_open(queue) {
+            return;
+        }
+        let turns = self.state.callback_index.queued(queue);
+        let rows = turns.filter_map(|id| self.state.callbacks.get(&id));
+        let asked = rows.filter(|row| matches!(row.state, CallbackState::Offered { .. }));
+        let asked: Vec<CallId> = asked.filter_map(|row| row.state.call()).collect();
+        for call in asked {
+            self.requeue_callback(call);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! ACD: the rules that `apply` runs.
+
+mod abandoned;
+mod agent_transfer;
+mod agents;
+mod assign;
+mod callback;
+mod callback_cancel;
+mod callback_start;
+mod loans;
+mod long_hold;
+mod manual_wrap_up;
+mod membership;
+mod monitoring;
+pub(crate) mod offer;
+mod outage;
+mod queue_login;
+mod queue_pickup;
+mod queued_guests;
+mod queues;
+mod receivers;
+mod redial;
+mod route_wait;
+mod shifts;
+mod silent_guests;
+mod stages;
+mod survey;
+mod tiers;
+mod treatment;
+mod web_callback;

@@ -1,0 +1,141 @@
+//! Starts and ends outage mode, and diverts matching callers to its notice.
+//!
+//! A call is matched on arrival, and again before its first queue if an IVR lay between. It hears each notice once,
+//! and gets one callback offer as soon as its queue is known.
+
+use strowger_model::acd::outage::{OutageEncounter, OutageRow};
+use strowger_model::call::DesiredLegState;
+use strowger_model::call::stage::{AwaitingAck, OutageNotice};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, QueueName};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::Destination;
+
+use crate::Engine;
+
+impl Engine {
+    pub(crate) fn start_outage(&mut self, mut row: OutageRow) -> Reply {
+        if let Some(old) = self.state.outages.get(&row.id) {
+            (row.started_at, row.calls, row.callbacks) = (old.started_at, old.calls, old.callbacks);
+            let until = old.until;
+            self.cancel_deadline(until, Deadline::Outage(row.id.clone()));
+        } else if self.state.outages.len() >= limits::OUTAGES {
+            let why = format!("{} outages are active; end one first", limits::OUTAGES);
+            return Reply::Refused(Rejection::Conflict(why));
+        }
+        self.state
+            .set_deadline(row.until, Deadline::Outage(row.id.clone()));
+        self.event(
+            "outage.started",
+            &row.id,
+            [("until", Value::from(row.until.rfc3339()))],
+        );
+        self.state.outages.insert(row);
+        Reply::Done
+    }
+
+    pub(crate) fn end_outage(&mut self, id: &str) -> Reply {
+        let Some(row) = self.state.outages.remove(&id.to_owned()) else {
+            return Reply::Refused(Rejection::NotFound(format!("outage {id}")));
+        };
+        self.cancel_deadline(row.until, Deadline::Outage(row.id));
+        self.event("outage.ended", id, []);
+        Reply::Done
+    }
+
+    /// True if a new call hears a notice before it is routed.
+    pub(crate) fn outage_on_arrival(&mut self, id: CallId, destination: &Destination) -> bool {
+        let found = self.state.calls.get(&id).and_then(|call| {
+            let (row, queue) = self.outage_at_number(
+                self.site(&call.tenant)?,
+                (&call.from, &call.to),
+                destination,
+                self.state.meta.now,
+            )?;
+            Some(OutageEncounter {
+                id: row.id.clone(),
+                queue,
+            })
+        });
+        found
+            .and_then(|heard| self.play_outage(id, heard, None))
+            .is_some()
+    }
+
+    /// True if a call hears a notice or an offer before it enters a queue.
+    pub(crate) fn outage_before_queue(&mut self, id: CallId, next: &AwaitingAck) -> bool {
+        let call = self.state.calls.get(&id).filter(|call| {
+            call.transfers.is_empty()
+                && call.callback.is_none()
+                && call
+                    .outage
+                    .as_ref()
+                    .is_none_or(|heard| heard.queue.is_none())
+        });
+        let found = call.and_then(|call| {
+            let row = self.matching_outage(
+                self.site(&call.tenant)?,
+                (&call.from, &call.to),
+                (Some(&next.queue), true),
+                self.state.meta.now,
+            )?;
+            Some(OutageEncounter {
+                id: row.id.clone(),
+                queue: Some(next.queue.clone()),
+            })
+        });
+        found
+            .and_then(|heard| self.play_outage(id, heard, Some(next.clone())))
+            .is_some()
+    }
+
+    /// `None` if there is nothing left to play.
+    fn play_outage(
+        &mut self,
+        id: CallId,
+        heard: OutageEncounter,
+        next: Option<AwaitingAck>,
+    ) -> Option<()> {
+        let (call, row) = (
+            self.state.calls.get(&id)?,
+            self.state.outages.get(&heard.id)?,
+        );
+        let is_new = call
+            .outage
+            .as_ref()
+            .is_none_or(|before| before.id != heard.id);
+        let notice = is_new.then_some(row.notice);
+        let queue = heard.queue.as_ref();
+        let offer = queue.and_then(|queue| self.outage_callback_language(row, &call.from, queue));
+        let client = queue
+            .and_then(|queue| self.site(&call.tenant)?.client_of_queue(queue))
+            .cloned();
+        let timeout_ms = if is_new {
+            self.state.outages.get_mut(&heard.id)?.calls += 1;
+            let fields = [
+                ("outage", Value::from(heard.id.as_str())),
+                ("queue", queue.map(QueueName::as_str).into()),
+            ];
+            self.event("call.outage", id, fields);
+            // After a failover the notice starts again.
+            2 * limits::OUTAGE_NOTICE_MS
+        } else {
+            offer.and(Some(limits::OUTAGE_OFFER_MS))?
+        };
+        let until = self.state.meta.now.plus(timeout_ms);
+        let call = self.state.calls.get_mut(&id)?;
+        call.legs.first_mut()?.want = DesiredLegState::Answer;
+        call.client = call.client.take().or(client);
+        call.outage = Some(heard);
+        call.enter_outage(OutageNotice {
+            notice,
+            offer,
+            until,
+            next,
+        });
+        self.state.set_deadline(until, Deadline::Call(id));
+        Some(())
+    }
+}

@@ -1,0 +1,86 @@
+//! Pickup of a call that a queue offers to an agent. The queue counts an answer, and nobody has missed the offer.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::{CallRow, Disposition, LegRole};
+use strowger_model::ids::{CallId, Extension, LegId, TenantKey};
+
+use crate::Engine;
+
+impl Engine {
+    /// True for a waiting call, unless the extension or its agent works only for other clients.
+    pub(crate) fn may_pick_up_queued(&self, call: &CallRow, by: &Extension) -> bool {
+        let site = self
+            .site(&call.tenant)
+            .filter(|_| self.has_level(3) && call.is_waiting());
+        let Some((site, visit)) = site.zip(call.visit.as_ref()) else {
+            return false;
+        };
+        let client = site.client_of_queue(&visit.queue);
+        let agent = self
+            .agent_at(&(call.tenant.clone(), by.clone()))
+            .and_then(|key| self.state.agents.get(&key));
+        let queues = agent
+            .into_iter()
+            .flat_map(|agent| agent.queues(site.agents.get(&agent.id)));
+        let mut served = queues.map(|queue| site.client_of_queue(queue)).peekable();
+        match site
+            .extensions
+            .get(by)
+            .and_then(|spec| spec.client.as_ref())
+        {
+            Some(own) => client == Some(own),
+            None => served.peek().is_none() || served.any(|own| own.is_none() || own == client),
+        }
+    }
+
+    /// Connects a waiting caller to the leg that picks up. An agent who is signed in there becomes the call's agent, or
+    /// its receiver if busy with another call.
+    pub(crate) fn pick_up_queued(
+        &mut self,
+        picker: (CallId, LegId),
+        id: CallId,
+        station: &TenantKey<Extension>,
+    ) -> Option<()> {
+        let agent = self
+            .signed_in_at(station)
+            .map(|agent| (station.0.clone(), agent));
+        let agent = agent.filter(|key| {
+            let is_free = self
+                .state
+                .agents
+                .get(key)
+                .is_some_and(|row| match row.activity {
+                    AgentActivity::Idle | AgentActivity::WrapUp(_) => true,
+                    AgentActivity::Offered(call) => call == id,
+                    AgentActivity::Talking(_) => false,
+                });
+            is_free && !self.has_other_campaign_call(key, id)
+        });
+        let role = match &agent {
+            Some(key) => LegRole::Agent(key.1.clone()),
+            None => LegRole::Extension(station.1.clone()),
+        };
+        let leg = self.move_leg(picker, id, role)?.id;
+        let visit = self.queue_entry_mut(id)?;
+        visit.offers.clear();
+        visit.passed_over.clear();
+        let queue = visit.queue.clone();
+        if let Some(key) = agent {
+            self.count_agent_time(&key);
+            let row = self.state.agents.get_mut(&key)?;
+            (row.activity, row.serving) = (AgentActivity::Talking(id), Some(queue));
+            row.workplace.last.take_if(|last| last.call == id);
+            self.record_missing_outcome(&key);
+            self.state.calls.get_mut(&id)?.agent = Some(key.1);
+            self.commit_queue_answer(id);
+        } else {
+            self.count_wait_estimate_error(id);
+            self.dequeue_call(id, Disposition::Answered);
+        }
+        self.supersede_callback(id);
+        self.emit_party_event("call.answered", id, leg);
+        self.bridge(id, leg);
+        self.add_receiver(id, leg);
+        Some(())
+    }
+}

@@ -1,0 +1,75 @@
+//! Relaxes a waiting caller's skill requirements and agent preference as time passes.
+
+use strowger_model::call::QueueEntry;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::CallId;
+use strowger_model::operations::event::Value;
+
+use crate::Engine;
+
+impl Engine {
+    pub(crate) fn queue_entry_mut(&mut self, call: CallId) -> Option<&mut QueueEntry> {
+        self.state.calls.get_mut(&call)?.visit.as_mut()
+    }
+
+    /// Stops keeping a caller for a preferred agent who may no longer serve the caller: a step of
+    /// the queue's rule or another site may ask for other skills.
+    pub(crate) fn drop_ineligible_preference(&mut self, call: CallId) {
+        let Some(row) = self.state.calls.get(&call) else {
+            return;
+        };
+        let Some(visit) = row
+            .visit
+            .as_ref()
+            .filter(|visit| visit.meant_until.is_some())
+        else {
+            return;
+        };
+        let queue = (row.tenant.clone(), visit.queue.clone());
+        let pool = self.state.dispatch.pool_of(&queue, visit.step);
+        let pool = pool.and_then(|pool| self.state.dispatch.pool(pool));
+        let serves = visit
+            .preferred
+            .as_ref()
+            .is_some_and(|agent| pool.is_some_and(|pool| pool.working.contains(agent)));
+        if serves {
+            return;
+        }
+        if let Some(visit) = self.queue_entry_mut(call) {
+            visit.meant_until = None;
+        }
+    }
+
+    /// Takes the steps of the queue's rule that the wait has reached, and sets the
+    /// deadline of the next one.
+    pub(crate) fn advance_rule_steps(&mut self, call: CallId) {
+        let now = self.state.meta.now;
+        let Some(row) = self.state.calls.get(&call).filter(|row| row.is_waiting()) else {
+            return;
+        };
+        let Some(visit) = &row.visit else { return };
+        let Some(spec) = self.queue_spec(&(row.tenant.clone(), visit.queue.clone())) else {
+            return;
+        };
+        let step = spec.step_at(now.since(visit.since));
+        let next = spec
+            .relax
+            .get(step)
+            .map(|step| visit.since.plus(step.after_ms));
+        let rule = spec.skills_at(step).to_string();
+        let changed = step != visit.step;
+        if let Some(due) = next {
+            self.state.set_deadline(due, Deadline::Call(call));
+        }
+        if !changed {
+            return;
+        }
+        if let Some(visit) = self.queue_entry_mut(call) {
+            visit.step = step;
+        }
+        self.drop_ineligible_preference(call);
+        let step = u64::try_from(step).unwrap_or(u64::MAX);
+        let fields = [("step", Value::from(step)), ("skills", rule.into())];
+        self.event("call.relaxed", call, fields);
+    }
+}

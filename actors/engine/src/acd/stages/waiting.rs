@@ -1,0 +1,183 @@
+//! The caller waits in a queue. Agents are chosen after each command (`assign`); an offer rings at
+//! the agent's phones meanwhile, and the caller keeps the place until an agent has answered.
+//!
+//! A caller enters a queue by its number, from another queue, or as a customer called back.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::acd::stages::waiting::Waiting;
+use strowger_model::call::{Cause, DesiredLegState, Disposition, ExitCause, LegRole, LegRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId, LegId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::site::Target;
+use strowger_model::statistics::tally::Fact;
+
+use crate::Engine;
+use crate::acd::offer::rejection_cause;
+use crate::call::stages::{StageHandler, unanswered_ending};
+
+impl StageHandler for Waiting {
+    fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        match &leg.role {
+            LegRole::Agent(agent) if engine.is_offered_to(call, agent) => {
+                engine.agent_answered(call, leg.id, agent.clone());
+            }
+            _ => engine.mark_ending(call, leg.id, Cause::ELSEWHERE),
+        }
+    }
+
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        if let LegRole::Agent(agent) = &leg.role
+            && (leg.external.is_some() || !matches!(leg.want, DesiredLegState::End(_)))
+        {
+            engine.agent_declined(call, agent, leg.cause.unwrap_or(Cause::CANCELLED));
+        }
+    }
+
+    /// An offer is missed, a passed-over agent may be asked again, more agents may serve, the wait for
+    /// one agent is over, or a silent stranger is to be looked at.
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        let now = engine.state.meta.now;
+        engine.offers_due(call);
+        if let Some(visit) = engine.queue_entry_mut(call) {
+            visit.meant_until = visit.meant_until.filter(|until| *until > now);
+            visit.route_until.take_if(|until| *until <= now);
+            for passed in &mut visit.passed_over {
+                passed.until = passed.until.filter(|until| *until > now);
+            }
+        }
+        engine.advance_rule_steps(call);
+        engine.state.batch.silent.push(call);
+    }
+
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
+        engine.key_pressed(call, key);
+    }
+}
+
+impl Engine {
+    /// An agent to whom the caller was offered has answered.
+    fn agent_answered(&mut self, id: CallId, leg: LegId, agent: AgentId) {
+        let announcement = self
+            .queue_and_position(id)
+            .and_then(|(queue, _)| self.whisper_announcement(&queue));
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.agent = Some(agent.clone());
+        call.announcement = announcement;
+        if let Some(visit) = &mut call.visit {
+            visit.offers.clear();
+        }
+        let key = (call.tenant.clone(), agent);
+        if let Some(row) = self.state.agents.get_mut(&key) {
+            row.activity = AgentActivity::Talking(id);
+        }
+        if announcement.is_none() {
+            self.commit_queue_answer(id);
+        }
+        // The callback that the caller may have asked for in an earlier call is not needed any
+        // more.
+        self.supersede_callback(id);
+        self.bridge(id, leg);
+    }
+
+    /// A phone of an agent does not take the caller. It speaks for itself only: the others ring on.
+    fn agent_declined(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
+        let offered = self.is_offered_to(id, agent);
+        let call = self.state.calls.get(&id).filter(|_| offered).cloned();
+        let Some(call) = call.filter(|call| !Self::is_ringing_agent(call, agent)) else {
+            return;
+        };
+        let key = (call.tenant.clone(), agent.clone());
+        self.end_offer(id, agent);
+        self.offer_rejected(&call, &key, rejection_cause(&call, agent, cause));
+    }
+
+    /// True while a waiting caller is offered to this agent.
+    fn is_offered_to(&self, id: CallId, agent: &AgentId) -> bool {
+        let visit = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.visit.as_ref());
+        visit.is_some_and(|visit| visit.offer_to(agent).is_some())
+    }
+
+    /// A caller may have waited as long as the queue allows.
+    pub(crate) fn wait_due(&mut self, id: CallId) {
+        let Some((queue, _)) = self.queue_and_position(id) else {
+            return;
+        };
+        let Some((most_ms, target)) = self
+            .queue_treatment(&queue)
+            .and_then(|c| c.max_wait.clone())
+        else {
+            return;
+        };
+        let now = self.state.meta.now;
+        let visit = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.visit.as_ref());
+        let Some(due) = visit.map(|visit| visit.entered_at.plus(most_ms)) else {
+            return;
+        };
+        if due > now {
+            // The deadline was set for an earlier queue: the caller entered this one later.
+            return self.state.set_deadline(due, Deadline::Wait(id));
+        }
+        if self.has_level(3)
+            && let Target::Outside(to) = &target
+            && self.staffed_agents(&queue) != Some(0)
+            && self.is_route_unavailable(id, to)
+        {
+            // The overflow would drop a caller whom an agent can still answer.
+            return self
+                .state
+                .set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
+        }
+        self.overflow_call(id, &target, ExitCause::MaxWait);
+    }
+
+    /// The caller pressed a key. Only a waiting caller's keys mean something.
+    fn key_pressed(&mut self, id: CallId, key: DtmfDigit) {
+        let Some((queue, _)) = self.queue_and_position(id) else {
+            return;
+        };
+        let Some(treatment) = self.queue_treatment(&queue).cloned() else {
+            return;
+        };
+        let callback = treatment.callback.filter(|rule| !rule.messages_only);
+        if treatment.advert.is_some_and(|(own, _)| own == key) {
+            let visit = self
+                .state
+                .calls
+                .get(&id)
+                .and_then(|call| call.visit.as_ref());
+            if visit.is_none_or(|visit| visit.adverts >= limits::ADVERTS_PER_VISIT) {
+                return;
+            }
+            if let Some(visit) = self.queue_entry_mut(id) {
+                visit.adverts += 1;
+            }
+            self.count_queue(&queue.0, &queue.1, Fact::Advert);
+            self.event(
+                "call.advert",
+                id,
+                [("queue", Value::from(queue.1.as_str()))],
+            );
+        } else if callback.is_some_and(|rule| rule.key == key) {
+            self.request_callback(id);
+        } else if let Some((_, target)) = treatment.exit.filter(|(own, _)| *own == key) {
+            self.overflow_call(id, &target, ExitCause::Key);
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Admits an automatic call before it rings an agent or spends an attempt.
+
+use strowger_model::breaker::dial::{AutoDial, DialHold, HoldCause, Refunds};
+use strowger_model::breaker::{CallProvider, next_slot, take_slot};
+use strowger_model::ids::{CallId, TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::outbound_route;
+use strowger_model::site::Site;
+use strowger_model::trunk::weighted_order;
+use strowger_state::breaker::trunk_key;
+
+use crate::Engine;
+
+/// Each refund delays an item's turn to probe by this much, so that probes rotate.
+const ROTATION_MS: u64 = 600;
+/// Refunds beyond these add no delay.
+const ROTATION_STEPS: u32 = 50;
+
+/// Where an automatic call is to go.
+#[derive(Clone, Copy)]
+pub(crate) struct DialTarget<'a> {
+    /// The dial string.
+    pub(crate) to: &'a str,
+    /// The only trunk that it may use.
+    pub(crate) trunk: Option<&'a TrunkName>,
+    /// The item's refunds.
+    pub(crate) refunds: Refunds,
+}
+
+impl Engine {
+    /// Why no trunk of the route can take an automatic call now.
+    pub(crate) fn dial_hold(&self, site: &Site, target: DialTarget<'_>) -> Option<DialHold> {
+        let trunks = self.candidate_trunks(site, target, 0);
+        let holds = trunks
+            .iter()
+            .map(|trunk| self.trunk_hold(site, trunk, target.refunds));
+        let holds: Vec<DialHold> = holds.collect::<Option<_>>()?;
+        holds
+            .into_iter()
+            .min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
+    }
+
+    /// Marks a new call as automatic, and reserves its slot or probe.
+    pub(crate) fn begin_auto_dial(
+        &mut self,
+        id: CallId,
+        item: u64,
+        target: DialTarget<'_>,
+    ) -> Option<()> {
+        let now = self.state.meta.now;
+        let site = self
+            .site(&self.state.calls.get(&id)?.tenant)
+            .filter(|_| self.has_level(3))?
+            .clone();
+        self.state.calls.get_mut(&id)?.auto_dial = Some(Box::new(AutoDial {
+            item,
+            refunds: target.refunds,
+            ..AutoDial::default()
+        }));
+        let mut trunks = self.candidate_trunks(&site, target, id.0).into_iter();
+        let trunk = trunks.find(|trunk| self.trunk_hold(&site, trunk, target.refunds).is_none())?;
+        let (key, cps_out) = (trunk_key(&trunk), self.cps_out(&trunk));
+        if self
+            .state
+            .breakers
+            .get(&key)
+            .map_or(cps_out, |row| row.automatic_rate(cps_out, now))
+            .is_some()
+        {
+            take_slot(&mut self.breaker_mut(&key).admitted, now, now);
+        }
+        self.claim_probe(id, &trunk)
+    }
+
+    /// The trunks that `dial_out` would consider, in its order.
+    fn candidate_trunks(
+        &self,
+        site: &Site,
+        target: DialTarget<'_>,
+        seed: u64,
+    ) -> Vec<TenantKey<TrunkName>> {
+        let Some((route, number)) = outbound_route(site, target.to).filter(|_| self.has_level(3))
+        else {
+            return Vec::new();
+        };
+        weighted_order(&route.trunks, seed)
+            .into_iter()
+            .filter(|name| target.trunk.is_none_or(|only| only == *name))
+            .map(|name| (site.tenant.clone(), name.clone()))
+            .filter(|trunk| self.trunk_limit(trunk, &number).is_none())
+            .collect()
+    }
+
+    fn trunk_hold(
+        &self,
+        site: &Site,
+        trunk: &TenantKey<TrunkName>,
+        refunds: Refunds,
+    ) -> Option<DialHold> {
+        let now = self.state.meta.now;
+        let recheck = now.plus(limits::DIAL_RECHECK_MS);
+        let rotation = ROTATION_MS * u64::from(refunds.count.min(ROTATION_STEPS));
+        let (cause, until) = if self.state.trunks.get(trunk).is_some_and(|row| row.is_off) {
+            (HoldCause::Disabled, recheck)
+        } else if let Some(open) = self.trunk_outage(trunk)
+            && open.probe_at.plus(rotation) > now
+        {
+            (
+                HoldCause::Open(open.reason.clone()),
+                open.probe_at.plus(rotation),
+            )
+        } else if !self.has_trunk_capacity(site, trunk) {
+            (HoldCause::Full, now.plus(limits::CPS_OUT_WINDOW_MS))
+        } else {
+            let row = self.state.breakers.get(&trunk_key(trunk))?;
+            let rate = row.automatic_rate(self.cps_out(trunk), now);
+            let slot = next_slot(&row.admitted, rate, now).max(next_slot(&row.dialled, rate, now));
+            (HoldCause::Paced, slot?)
+        };
+        Some(DialHold {
+            provider: CallProvider::Trunk(trunk.1.clone()),
+            cause,
+            until: until.min(recheck),
+        })
+    }
+}

@@ -1,0 +1,9 @@
+//! Circuit breakers: the rules that `apply` runs.
+
+pub(crate) mod admission;
+mod bots;
+mod callbacks;
+mod pacing;
+pub(crate) mod runs;
+pub(crate) mod transitions;
+mod trunks;

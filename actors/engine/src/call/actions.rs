@@ -1,0 +1,442 @@
+//! Actions by command: somebody at a screen, or a program, does something to an agent, a call or a node. The transfers
+//! among them are carried out here: a party is passed on.
+//!
+//! A transfer works as if a party of the talk had pressed the transfer button, with that party's rights to
+//! dial. Only, that party is let go by the exchange, because its phone has not asked. Others are added
+//! to a talk here as well.
+
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::{CallRow, Caller, Cause, LegRow};
+use strowger_model::command::{Action, Rejection, Reply};
+use strowger_model::ids::{CallId, ClientName, Extension, LegId, TenantId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::TransferProgress;
+use strowger_model::ports::Rows;
+
+use crate::Engine;
+use crate::pbx::transfer::TransferMode;
+
+/// The party with whose rights a transfer is dialled.
+const PASSES_ON: &str = "the party that passes it on";
+/// The same where somebody is added to a talk.
+const ADDS: &str = "the party that adds it";
+
+/// Why nobody takes the call, in words. `by` is the party with whose rights it was dialled.
+fn words(cause: Cause, by: &str) -> String {
+    let words = match cause {
+        Cause::PLACE_TAKEN => "another call is parked there",
+        Cause::MANY_PARKED => return format!("{by} has too many others parked"),
+        Cause::CALLS_OUT => return format!("{by} has too many calls over trunks"),
+        Cause::NUMBER_CLOSED => return format!("{by} may not call this number outside"),
+        Cause::HOURS_CLOSED => return format!("{by} may not call outside at this time"),
+        Cause::LIMIT => "a limit for calls outside is reached (`strowger limit list`)",
+        Cause::CLOSED => "it is closed",
+        Cause::QUEUED => "that extension has as many calls in queues as it may",
+        _ => match cause.status {
+            403 => return format!("{by} may not call there"),
+            404 => "no extension, number or route of the site takes it",
+            480 => "no phone is registered there",
+            482 => "it leads to a party of this call",
+            486 => "it is busy",
+            status => return format!("it failed with status {status}"),
+        },
+    };
+    words.to_owned()
+}
+
+impl Engine {
+    /// The leg of the party that passes the other one on: the one at `by`, or else the called party
+    /// rather than the caller.
+    fn passes_on(&self, call: &CallRow, by: Option<&Extension>) -> Option<LegId> {
+        let is_meant = |leg: &&LegRow| {
+            let own = by.is_none_or(|by| self.party_at(call, leg).extension.as_ref() == Some(by));
+            own && self.can_transfer(call, leg.id)
+        };
+        let talking = call.connected_legs().filter(is_meant);
+        talking.last().map(|leg| leg.id)
+    }
+
+    /// Passes on a party of a talk, at once or after a question.
+    pub(crate) fn transfer(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        (to, asks): (String, TransferMode),
+        by: Option<&Extension>,
+    ) -> Result<(), Rejection> {
+        // The answer is the same as for a call that never existed.
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let leg = self.passes_on(call, by);
+        if by.is_none()
+            && matches!(asks, TransferMode::Nobody)
+            && let Some(result) = self.transfer_from_bot(id, &to)
+        {
+            return result;
+        }
+        let leg = leg.ok_or_else(|| {
+            Rejection::Conflict(match by {
+                Some(by) => format!("{by} cannot pass on a party of {id} now"),
+                None => format!("nobody can pass on a party of {id} now"),
+            })
+        })?;
+        self.handle_refer(id, (leg, 0), to.clone(), asks);
+        let last = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.transfers.last());
+        match last.map(|last| last.progress) {
+            Some(TransferProgress::Over(cause)) if cause != Cause::NORMAL => {
+                Err(Rejection::Conflict(format!(
+                    "{to} does not take {id}: {}",
+                    words(cause, PASSES_ON)
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Connects the far parties of two calls of one extension.
+    fn connect_by_command(
+        &mut self,
+        tenant: &TenantId,
+        (id, consult): (CallId, CallId),
+        by: &Extension,
+    ) -> Result<(), Rejection> {
+        // A room is always the transfer target.
+        let is_room = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(|call| self.transfer_room(call).is_some());
+        let (id, consult) = if is_room {
+            (consult, id)
+        } else {
+            (id, consult)
+        };
+        let (row, _) = self.call_and_agent(tenant, consult, None)?;
+        let mut live = row.legs.iter().filter(|leg| leg.is_live());
+        let own = live.find(|leg| self.party_at(row, leg).extension.as_ref() == Some(by));
+        let own =
+            own.ok_or_else(|| Rejection::Conflict(format!("{by} is not a party of {consult}")))?;
+        let other = OtherLeg {
+            call: consult,
+            leg: own.id,
+        };
+        self.transfer(
+            tenant,
+            id,
+            (self.consulted_number(other), TransferMode::There(other)),
+            Some(by),
+        )
+    }
+
+    /// Parks a party of a talk: at this place, or at the first that is free.
+    pub(crate) fn park_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        place: Option<String>,
+        by: Option<&Extension>,
+    ) -> Result<(), Rejection> {
+        let site = self.site(tenant);
+        let places = site.map(|site| site.parking.keys()).into_iter().flatten();
+        let count = places.clone().count();
+        let taken = self.taken_slots(tenant);
+        let mut free = places.filter(|place| !taken.contains(place.as_str()));
+        let place = place.or_else(|| free.next().cloned()).ok_or_else(|| {
+            Rejection::Conflict(match count {
+                0 => String::from("the site has no parking places; add [[park]]"),
+                1 => String::from("the only parking place is taken"),
+                _ => format!("all {count} parking places are taken"),
+            })
+        })?;
+        if !site.is_some_and(|site| site.is_parking(&place)) {
+            return Err(Rejection::NotFound(format!("parking place {place}")));
+        }
+        self.transfer(tenant, id, (place, TransferMode::Nobody), by)
+    }
+
+    /// The leg of the party that asks a third one in this call, and has dialled its number.
+    fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Rejection> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let asks = call
+            .consulting_leg()
+            .filter(|leg| !call.is_dialling_consult(*leg));
+        asks.ok_or_else(|| Rejection::Conflict(format!("nobody is being asked in {id}")))
+    }
+
+    /// Connects the party on hold with the one that was asked, and lets go the one that asked. While
+    /// it still rings there, the party on hold is passed on as if nobody had asked.
+    pub(crate) fn complete_transfer(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
+        let leg = self.asks_there(tenant, id)?;
+        let asked = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.consult_peer(leg));
+        match asked.map(|asked| asked.id) {
+            Some(asked) => self.complete_attended_transfer(id, asked),
+            None => self.mark_ending(id, leg, Cause::NORMAL),
+        }
+        Ok(())
+    }
+
+    /// The party of a talk that adds others to it: the one at `by`, or else the called party rather
+    /// than the caller.
+    fn adds(&self, call: &CallRow, by: Option<&Extension>) -> Option<Caller> {
+        let is_meant = |leg: &&LegRow| {
+            let own = self.party_at(call, leg).extension;
+            own.is_some() && by.is_none_or(|by| own.as_ref() == Some(by))
+        };
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
+        let talks = call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let own = call.connected_legs().filter(is_meant);
+        let adds = own.last().filter(|_| is_free && talks);
+        adds.map(|leg| self.party_at(call, leg))
+    }
+
+    /// Lets more than two talk: the party that was asked in this call, or else the one at the number
+    /// `to`, which is called now.
+    pub(crate) fn conference_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        to: Option<String>,
+        by: Option<&Extension>,
+    ) -> Result<(), Rejection> {
+        let Some(to) = to else {
+            self.asks_there(tenant, id)?;
+            let what = format!("nobody has answered yet who is asked in {id}");
+            return self
+                .conference_consulted(id)
+                .then_some(())
+                .ok_or(Rejection::Conflict(what));
+        };
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        if let Some(room) = call.dial_in_instructions() {
+            // Its PIN, its tones and its limit hold for everybody.
+            return Err(Rejection::Conflict(format!("{id} is in {room}")));
+        }
+        let parties = call.connected_legs().count();
+        if parties >= limits::CONFERENCE_PARTIES {
+            let what = format!("{parties} parties talk in {id} already");
+            return Err(Rejection::Conflict(what));
+        }
+        let by = self.adds(call, by).ok_or_else(|| {
+            Rejection::Conflict(match by {
+                Some(by) => format!("{by} cannot add anybody to {id} now"),
+                None => format!("nobody can be added to {id} now"),
+            })
+        })?;
+        let added = self.add_party(id, &by, &to);
+        added.map_err(|cause| {
+            Rejection::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS)))
+        })
+    }
+
+    /// Ends the question: the party that asked talks with the one on hold again, or with the one that was to type
+    /// secret digits.
+    pub(crate) fn reconnect_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<(), Rejection> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        if call.is_some_and(|call| call.secure_dtmf_requester().is_some()) {
+            self.end_secure_dtmf(id);
+            return Ok(());
+        }
+        self.asks_there(tenant, id)?;
+        self.cancel_consult(id);
+        Ok(())
+    }
+
+    /// Carries out an operator's or agent's action and reports its outcome.
+    pub(crate) fn apply_action(
+        &mut self,
+        rows: &dyn Rows,
+        id: String,
+        tenant: &TenantId,
+        action: Action,
+    ) -> Reply {
+        let permitted = self.check_action_call(rows, tenant, &action);
+        let offered = match &action {
+            Action::Offer { call, .. } => self.check_call_has_offer(rows, *call),
+            _ => Ok(()),
+        };
+        let client = match &action {
+            Action::Outcome { call, agent, .. } | Action::Guide { call, agent, .. } => {
+                self.talk_client(rows, tenant, (*call, agent.as_ref()))
+            }
+            _ => None,
+        };
+        let result = permitted.and(offered);
+        let result = result.and_then(|()| self.act_inner(tenant, client.as_ref(), action));
+        if !id.is_empty() {
+            let (word, error) = match &result {
+                Ok(()) => ("done", None),
+                Err(refusal) => ("refused", Some(refusal.to_string())),
+            };
+            let fields = [("outcome", word.into()), ("error", Value::from(error))];
+            self.event("command.outcome", id, fields);
+        }
+        match result {
+            Ok(()) => Reply::Done,
+            Err(refusal) => Reply::Refused(refusal),
+        }
+    }
+
+    fn act_inner(
+        &mut self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        action: Action,
+    ) -> Result<(), Rejection> {
+        match action {
+            Action::SignIn { agent, extension } => {
+                self.sign_in(&(tenant.clone(), agent), extension)
+            }
+            Action::Membership(agent, change) => {
+                self.change_membership(&(tenant.clone(), agent), change)
+            }
+            Action::ResetQueue(queue) => self.reset_queue_counters(&(tenant.clone(), queue)),
+            Action::UserEvent(headers) => {
+                self.state.batch.user_events.push(headers);
+                Ok(())
+            }
+            Action::SignOut { agent } => self.sign_out(&(tenant.clone(), agent)),
+            Action::Pause { agent, reason } => self.pause(&(tenant.clone(), agent), reason),
+            Action::Ready { agent } => self.set_ready(&(tenant.clone(), agent)),
+            Action::Hangup { call } => self.hang_up(tenant, call),
+            Action::Drain { node, on } => self.set_draining(node, on),
+            Action::Forget { node } => self.forget_node(node),
+            Action::Prioritize { call, weight } => self.prioritize(tenant, call, weight),
+            Action::Prefer { call, agent } => self.set_preferred_agent(tenant, call, agent),
+            Action::SetData { call, data } => self.set_call_data(tenant, call, data),
+            Action::StartWrapUp { agent } => self.request_wrap_up(&(tenant.clone(), agent)),
+            Action::Distribute { call } => self.end_route_wait(tenant, call),
+            Action::ExtendWrapUp { agent, by_ms } => {
+                self.extend_wrap_up(&(tenant.clone(), agent), by_ms)
+            }
+            Action::Override { hours, open, until } => {
+                self.override_hours(tenant, hours, open, until)
+            }
+            Action::Withdraw { callback } => self.cancel_callback_by_command(tenant, callback),
+            Action::CallBack { caller } => self.call_back_abandoned(tenant, caller),
+            Action::UseTrunk { trunk, on } => self.set_trunk_enabled(&(tenant.clone(), trunk), on),
+            Action::Forward { extension, wish } => {
+                self.set_forwards(&(tenant.clone(), extension), wish)
+            }
+            Action::FollowMe { extension, change } => {
+                self.set_follow_me(&(tenant.clone(), extension), change)
+            }
+            Action::DoNotDisturb { extension, on } => {
+                self.set_do_not_disturb(&(tenant.clone(), extension), on)
+            }
+            Action::Transfer { call, to, by } => {
+                self.transfer(tenant, call, (to, TransferMode::Nobody), by.as_ref())
+            }
+            Action::Consult { call, to, by } => {
+                self.transfer(tenant, call, (to, TransferMode::Here), by.as_ref())
+            }
+            Action::Connect { call, consult, by } => {
+                self.connect_by_command(tenant, (call, consult), &by)
+            }
+            Action::Redirect { call, to } => {
+                let (row, _) = self.call_and_agent(tenant, call, None)?;
+                if self.passes_on(row, None).is_some() || row.bot_session().is_some() {
+                    return self.transfer(tenant, call, (to, TransferMode::Nobody), None);
+                }
+                self.redirect_call(call, &to)
+                    .map_err(Rejection::CallControl)
+            }
+            Action::SendDtmf {
+                call,
+                leg,
+                sequence,
+                agent,
+            } => self.queue_dtmf(tenant, (call, leg), sequence, agent.as_ref()),
+            Action::Complete { call } => self.complete_transfer(tenant, call),
+            Action::Reconnect { call } => self.reconnect_by_command(tenant, call),
+            Action::Join { call, to, by } => {
+                self.conference_by_command(tenant, call, to, by.as_ref())
+            }
+            Action::Listen {
+                call,
+                at,
+                mode,
+                whisper_to,
+            } => self.start_monitoring(tenant, call, at, (mode, whisper_to)),
+            Action::Park { call, place, by } => {
+                self.park_by_command(tenant, call, place, by.as_ref())
+            }
+            Action::Record { call, on } => self.record_by_command(tenant, call, on),
+            Action::Answer { call, agent } => self.answer_by_command(tenant, call, agent.as_ref()),
+            Action::Decline { call, agent } => {
+                self.decline_by_command(tenant, call, agent.as_ref())
+            }
+            Action::Hold { call, on, agent } => {
+                self.hold_by_command(tenant, call, (on, agent.as_ref()))
+            }
+            Action::AskForSecret {
+                call,
+                secret,
+                agent,
+            } => self.secure_dtmf_by_command(tenant, call, (secret, agent.as_ref())),
+            Action::Leg {
+                call,
+                leg,
+                action,
+                agent,
+            } => self.control_leg(tenant, (call, leg), action, agent.as_ref()),
+            Action::Leave { call, agent } => self.leave_by_command(tenant, call, &agent),
+            Action::Outcome {
+                call,
+                agent,
+                outcome,
+                note,
+            } => self.choose_outcome(tenant, (call, agent), client, (outcome, note)),
+            Action::Note { call, agent, text } => self.write_note(tenant, (call, agent), text),
+            Action::Offer {
+                call,
+                agent,
+                result,
+            } => self.record_offer_result(tenant, (call, agent), result),
+            Action::Guide {
+                call,
+                agent,
+                guide,
+                answers,
+            } => self.record_script_path(tenant, (call, agent), client, (guide, answers)),
+            Action::EndWrapUp { agent } => self.end_wrap_up(&(tenant.clone(), agent)),
+            Action::Help { agent, text } => self.request_help(&(tenant.clone(), agent), text),
+            Action::HelpSeen { agent } => self.clear_help_request(&(tenant.clone(), agent)),
+            Action::Message { agent, text } => self.send_memo(&(tenant.clone(), agent), text),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Answer confirmation ("press 1 to accept"), which keeps a mobile's voicemail from taking a call.
+//!
+//! The stage learns of the answer only with the digit, so the other phones ring on until then.
+
+use strowger_model::call::Cause;
+use strowger_model::call::external::ACCEPT;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::limits;
+
+use crate::Engine;
+use crate::call::stages::handler;
+
+impl Engine {
+    /// Holds back the answer of a leg. `None` if it needs no confirmation.
+    pub(crate) fn await_confirmation(&mut self, id: CallId, leg: LegId) -> Option<()> {
+        self.state
+            .calls
+            .get(&id)?
+            .leg(leg)?
+            .external
+            .as_ref()?
+            .confirm?;
+        let row = self.state.calls.get_mut(&id)?.leg_mut(leg)?;
+        row.external.as_mut()?.connected_at = row.answered_at.take();
+        self.state.set_deadline(
+            self.state.meta.now.plus(limits::CONFIRM_ANSWER_MS),
+            Deadline::Call(id),
+        );
+        Some(())
+    }
+
+    /// Accepts or declines the call. `None` if the digit does neither.
+    pub(crate) fn handle_confirmation_digit(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        digit: DtmfDigit,
+    ) -> Option<()> {
+        self.state
+            .calls
+            .get(&id)?
+            .leg(leg)
+            .filter(|row| row.is_confirmation_digit(digit))?;
+        if digit.as_char() == ACCEPT {
+            let now = self.state.meta.now;
+            let call = self.state.calls.get_mut(&id)?;
+            let stage = call.stage.clone();
+            let row = call.leg_mut(leg)?;
+            row.answered_at = Some(now);
+            let row = row.clone();
+            self.arm_duration(id, leg);
+            self.emit_party_event("call.answered", id, leg);
+            handler(&stage).on_answer(self, id, &row);
+        } else {
+            self.mark_ending(id, leg, Cause::BUSY);
+        }
+        Some(())
+    }
+
+    /// Disconnects the legs whose confirmation has timed out.
+    pub(crate) fn confirmations_due(&mut self, id: CallId) {
+        let is_due = |at| self.state.meta.now.since(at) >= limits::CONFIRM_ANSWER_MS;
+        let legs = self
+            .state
+            .calls
+            .get(&id)
+            .into_iter()
+            .flat_map(|call| &call.legs);
+        let due: Vec<LegId> = legs
+            .filter(|leg| leg.is_confirming() && leg.connected_at().is_some_and(is_due))
+            .map(|leg| leg.id)
+            .collect();
+        for leg in due {
+            self.mark_ending(id, leg, Cause::NO_ANSWER);
+        }
+    }
+}

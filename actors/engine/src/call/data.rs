@@ -1,0 +1,134 @@
+//! Attaches what a flow collected to its call, and passes it on in a transfer.
+
+use strowger_model::call::data::{failed_verification, is_private};
+use strowger_model::conversation::{ConversationParty, MessageContent, OutboundMessage};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{AccountId, CallId, CustomerId};
+use strowger_model::ivr::flow::ScriptRun;
+use strowger_model::ivr::flow::lookup::CALLER;
+use strowger_model::ports::Rows;
+use strowger_model::site::Attribute;
+
+use crate::Engine;
+
+impl Engine {
+    /// Copies the variables and attributes of a run to its call. A survey attaches nothing: the
+    /// agent in wrap-up would see the answers.
+    pub(crate) fn attach_flow_data(&mut self, id: CallId, run: &mut ScriptRun) {
+        let assigned = std::mem::take(&mut run.assigned);
+        if !self.has_level(2) {
+            return;
+        }
+        for attribute in &assigned {
+            if let Attribute::Sms(account, text) = attribute {
+                self.text_caller(id, account, text);
+            }
+        }
+        let Some(call) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .filter(|call| !call.is_in_survey())
+        else {
+            return;
+        };
+        call.data.variables.clone_from(&run.values);
+        call.data
+            .variables
+            .retain(|name, _| name != CALLER && !is_private(name));
+        for attribute in assigned {
+            match attribute {
+                Attribute::Customer(customer) => self
+                    .state
+                    .batch
+                    .identified
+                    .push((id, CustomerId::from(customer))),
+                Attribute::Sms(..) => {}
+                Attribute::Skill(rule) => call.data.skill = rule,
+                Attribute::Priority(priority) => {
+                    call.priority += priority - call.data.priority;
+                    call.data.priority = priority;
+                }
+            }
+        }
+    }
+
+    /// Sends a flow's SMS, once per call even if the caller repeats the flow. An untrusted caller ID gets none: it may be
+    /// somebody else's.
+    fn text_caller(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| !failed_verification(&call.data.variables))?;
+        let party = self.served_party(call);
+        let number = party
+            .e164
+            .filter(|_| party.is_authenticated() && !party.hidden)?;
+        let outbound = OutboundMessage {
+            account: account.clone(),
+            to: ConversationParty {
+                address: number.to_string(),
+                ..ConversationParty::default()
+            },
+            content: MessageContent::text(text),
+            dedup: Some(format!("{id} {}", blake3::hash(text.as_bytes()))),
+            ..OutboundMessage::default()
+        };
+        self.state
+            .batch
+            .conversations
+            .outbound
+            .push((call.tenant.clone(), outbound));
+        Some(())
+    }
+
+    /// Attaches the customers that flows named in this command. It runs before assignment, so
+    /// tier and preferred agent count for the first offer.
+    pub(crate) fn identify_customers(&mut self, rows: &dyn Rows) {
+        for (id, customer) in std::mem::take(&mut self.state.batch.identified) {
+            self.identify_customer(rows, id, customer);
+        }
+    }
+
+    fn identify_customer(
+        &mut self,
+        rows: &dyn Rows,
+        id: CallId,
+        customer: CustomerId,
+    ) -> Option<()> {
+        let call = self.state.calls.get(&id).filter(|call| !call.recorded)?;
+        let site = self.site(&call.tenant)?.clone();
+        let customer = read_customer(
+            rows,
+            &call.tenant,
+            &canonical_id(rows, &call.tenant, customer),
+        )?;
+        if customer.is_visible_to(call.client.as_ref()) {
+            self.state.calls.get_mut(&id)?.data.is_identified = true;
+            self.pin_customer(id);
+            self.customer_identified(rows, id, &site, &customer);
+        }
+        Some(())
+    }
+
+    /// A party moves to another call, and takes its variables along, unless that call belongs to another
+    /// customer or client: erasure and client scope would not cover them there.
+    pub(crate) fn inherit_data(&mut self, from: CallId, to: CallId) {
+        let Some((source, target)) = self.state.calls.get(&from).zip(self.state.calls.get(&to))
+        else {
+            return;
+        };
+        let is_foreign = source.customer.is_some() && source.customer != target.customer
+            || source.client.is_some() && target.client.is_some() && source.client != target.client;
+        if is_foreign || source.data.variables.is_empty() {
+            return;
+        }
+        let mut variables = source.data.variables.clone();
+        if let Some(call) = self.state.calls.get_mut(&to) {
+            variables.append(&mut call.data.variables);
+            call.data.variables = variables;
+        }
+    }
+}

@@ -1,0 +1,446 @@
+//! Two calls become one: a leg that is up goes on in another call. So a party that talks with two
+//! others, each in a call of its own, connects these two (attended transfer, RFC 5589 §7). Pickup and
+//! parking use it as well.
+//!
+//! Invariants: a leg is live in one call only; only a party of both calls joins them; the call that
+//! gave a party away ends, and its record names the call in which that party talks on.
+//!
+//! The owner of the other call takes the leg as it is, or from its checkpoint if another node had it.
+//! Events of the leg that the old owner still reports are merged into the other call.
+//! A leg that still rings has no checkpoint, so it joins only a call of the same node.
+
+use strowger_model::call::join::{Moves, OtherLeg};
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
+    ObservedLegState,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
+use strowger_state::State;
+
+use crate::Engine;
+use crate::call::legs::{host_part, is_conference_invite};
+use crate::pbx::transfer::TransferMode;
+
+/// These two parties cannot be connected.
+const DECLINED: Cause = Cause {
+    status: 603,
+    q850: 21,
+};
+
+impl Engine {
+    /// True when two legs of two calls lead to the same party: to one extension, or to two lines of
+    /// one phone. A phone can write any host into its Contact, so the two lines must also have
+    /// registered from one host.
+    pub(crate) fn is_same_party(
+        &self,
+        (call, leg): (&CallRow, &LegRow),
+        (other, own): (&CallRow, &LegRow),
+    ) -> bool {
+        let one = self.party_at(call, leg).extension;
+        let two = self.party_at(other, own).extension;
+        let Some((one, two)) = one.zip(two) else {
+            return false;
+        };
+        let phones = leg.remote.as_deref().zip(own.remote.as_deref());
+        let is_one_host = phones.is_some_and(|(one, two)| host_part(one) == host_part(two));
+        let (one, two) = ((call.tenant.clone(), one), (other.tenant.clone(), two));
+        one == two || is_one_host && self.is_registered_from_same_host(&one, &two)
+    }
+
+    /// The number of the party that is asked in another call, or was dialled there.
+    pub(crate) fn consulted_number(&self, other: OtherLeg) -> String {
+        let Some(call) = self.state.calls.get(&other.call) else {
+            return String::new();
+        };
+        if let Some(room) = self.transfer_room(call) {
+            return room.to_owned();
+        }
+        if let Some(slot) = call.reserved_slot() {
+            return slot.to_owned();
+        }
+        if let Some(peer) = call.peers(other.leg).next() {
+            return self.party_at(call, peer).number;
+        }
+        // Voicemail has answered the consult, so the extension does not ring again.
+        if let Some(mailbox) = call.mailbox()
+            && mailbox.as_str() == call.to
+            && self.has_mailbox(&(call.tenant.clone(), call.to.as_str().into()))
+            && self.has_level(3)
+        {
+            return format!("mailbox:{mailbox}");
+        }
+        let passed_on = call.transfers.last().and_then(|last| match last.progress {
+            TransferProgress::Rings => Some(last.to.clone()),
+            TransferProgress::Returns(_) => Some(last.by.clone()),
+            TransferProgress::Over(_) => None,
+        });
+        passed_on.unwrap_or_else(|| call.to.clone())
+    }
+
+    /// The far end of `leg`, which has just asked for this transfer, connects the party it talks with
+    /// and the one in its other call. If nobody has answered there yet, the party is passed on to
+    /// the number dialled there.
+    pub(crate) fn join_calls(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        other: OtherLeg,
+    ) -> Result<(), Cause> {
+        let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
+        let consult = self.state.calls.get(&other.call);
+        let consult = consult.filter(|one| one.tenant == call.tenant && one.id != id);
+        let consult = consult
+            .filter(|one| !one.is_over())
+            .ok_or(Cause::NO_DIALOG)?;
+        let own = consult.leg(other.leg).filter(|leg| leg.is_live());
+        let (asks, own) = (
+            call.leg(leg).ok_or(Cause::NO_DIALOG)?,
+            own.ok_or(Cause::NO_DIALOG)?,
+        );
+        if !self.is_same_party((call, asks), (consult, own)) {
+            return Err(DECLINED);
+        }
+        if let Some(last) = self.last_transfer(id) {
+            last.consult = Some(other.call);
+        }
+        let (Some(call), Some(consult)) =
+            (self.state.calls.get(&id), self.state.calls.get(&other.call))
+        else {
+            return Err(Cause::NO_DIALOG);
+        };
+        if self.transfer_room(consult).is_some() {
+            return self.transfer_into_room((id, leg), (other.call, other.leg));
+        }
+        if !self.can_transfer(consult, other.leg) {
+            let calls = consult
+                .caller()
+                .is_some_and(|caller| caller.id == other.leg);
+            let is_free = consult.emergency.is_none() && consult.consulting_leg().is_none();
+            let talks = consult
+                .connected_legs()
+                .chain(consult.secure_dtmf_legs())
+                .next()
+                .is_some();
+            let rings = is_free && !talks;
+            return if calls && rings {
+                self.pass_on_to_dialled(id, leg, other.call)
+            } else {
+                Err(DECLINED)
+            };
+        }
+        let (Some(one), Some(two)) = (call.peers(leg).next(), consult.peers(other.leg).next())
+        else {
+            return Err(Cause::NO_DIALOG);
+        };
+        let moves = |call: &CallRow, leg: &LegRow| {
+            if self.has_level(3) && call.is_acd_customer(leg) {
+                call.moves(leg).max(Moves::LastResort)
+            } else {
+                call.moves(leg)
+            }
+        };
+        let (stays, comes) = (moves(call, one), moves(consult, two));
+        let (one, two) = (one.id, two.id);
+        if comes <= stays && comes != Moves::Never {
+            self.set_transfer_progress(id, TransferProgress::Rings);
+            self.bring_together((id, one), (other.call, two));
+            return Ok(());
+        }
+        if stays == Moves::Never {
+            return Err(DECLINED);
+        }
+        self.connect_there((id, leg), other, (one, two));
+        Ok(())
+    }
+
+    /// As `State::join_calls`, where the other call is the one that goes on. The phone that asked is
+    /// told here, and is then let go.
+    fn connect_there(
+        &mut self,
+        (id, leg): (CallId, LegId),
+        other: OtherLeg,
+        (one, two): (LegId, LegId),
+    ) {
+        let now = self.state.meta.now;
+        let to = self.consulted_number(OtherLeg { call: id, leg });
+        let by = self.last_transfer(id).map(|last| last.by.clone());
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
+        if let Some(call) = self.state.calls.get_mut(&other.call) {
+            call.transfers.push(Transfer {
+                consult: Some(id),
+                ..Transfer::new(other.leg, by.unwrap_or_default(), to, now)
+            });
+        }
+        self.bring_together((other.call, two), (id, one));
+        if let Some(leg) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg))
+        {
+            leg.want = DesiredLegState::Answer;
+        }
+        self.state
+            .set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
+    }
+
+    /// The party of a call that talks on there, and one of another call, talk with each other. The
+    /// other call ends.
+    fn bring_together(&mut self, (id, stays): (CallId, LegId), (from, comes): (CallId, LegId)) {
+        let now = self.state.meta.now;
+        let Some(source) = self.state.calls.get(&from) else {
+            return;
+        };
+        let Some(role) = source.leg(comes).map(|leg| source.role_after_move(leg)) else {
+            return;
+        };
+        let customer = source.customer.clone();
+        let offer = source.summary.strategy.clone();
+        let (tenant, talk) = (source.tenant.clone(), Talk::for_call(source, now));
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.move_leg_first(stays);
+            call.stage = Stage::ringing(now);
+            call.update_hold_time(now);
+            if call.customer.is_none() {
+                (call.customer, call.summary.strategy) = (customer, offer);
+            }
+        }
+        self.inherit_recording(from, id);
+        self.inherit_data(from, id);
+        self.move_leg((from, comes), id, role);
+        self.bridge(id, comes);
+        let is_agent = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
+        if let Some(call) = self.state.calls.get_mut(&id)
+            && call.caller().is_some_and(is_agent)
+            && call.leg(comes).is_some_and(|leg| !is_agent(leg))
+        {
+            // An agent serves the other party, which goes back to the queue if the agent's phone dies.
+            call.move_leg_first(comes);
+            call.stage = Stage::bridged(stays);
+        }
+        // The party that comes is no agent, so an agent of the call that ends has passed it on.
+        self.count_transfer(from, &tenant, &talk);
+        self.event("call.joined", id, [("with", Value::from(from.to_string()))]);
+        self.leave_for(from, id, (Disposition::Answered, Cause::NORMAL));
+    }
+
+    /// Nobody has answered yet in the other call: its caller passes the party of this one on to the
+    /// number dialled there, and leaves it. Phones that ring there ring on if they can join this call.
+    fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
+        let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
+        let by = self.party_at(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
+        // It counts no more from now on, or the number dialled there would be found busy.
+        self.record_join(other, Some(id));
+        let rung = self.legs_that_ring_on(id, other);
+        if !rung.is_empty() {
+            self.begin_transfer_ringing(id, leg);
+            self.take_ringing(id, other, &rung);
+        } else if let Err(cause) = self.route_transfer(id, leg, &by) {
+            self.record_join(other, None);
+            return Err(cause);
+        }
+        let waits = self
+            .state
+            .calls
+            .get(&other)
+            .is_some_and(CallRow::is_waiting);
+        let ending = if waits {
+            (Disposition::Overflowed, Cause::NORMAL)
+        } else {
+            (Disposition::Abandoned, Cause::CANCELLED)
+        };
+        self.leave_for(other, id, ending);
+        Ok(())
+    }
+
+    /// The legs that ring in the call `other`, if all of them can ring on in the call `id`; else none.
+    fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
+        let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other))
+        else {
+            return Vec::new();
+        };
+        let is_plain = consult.is_ringing() && consult.task.is_none() && consult.callback.is_none();
+        if !is_plain || consult.owner != call.owner {
+            return Vec::new();
+        }
+        let rung = consult.legs.iter().filter(|leg| is_conference_invite(leg));
+        let rung: Vec<LegRow> = rung.cloned().collect();
+        let can_move = |leg: &LegRow| {
+            let number = self.party_at(consult, leg).number;
+            let mut talking = call.connected_legs();
+            let is_loop = talking.any(|one| self.party_at(call, one).number == number);
+            let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
+            // After a second move the row would not say under which epoch the INVITE was sent.
+            is_party && !is_loop && leg.seen == ObservedLegState::Fresh && leg.epochs == 0
+        };
+        let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
+        if has_room && rung.iter().all(can_move) {
+            rung
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Legs that ring in the call `other` ring on in the call `id`, as if its transfer had led to them.
+    fn take_ringing(&mut self, id: CallId, other: CallId, rung: &[LegRow]) {
+        let now = self.state.meta.now;
+        let Some(consult) = self.state.calls.get(&other).cloned() else {
+            return;
+        };
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.forward.clone_from(&consult.forward);
+            if let Some(until) = consult.group_rings_until() {
+                // The next members of the group ring when they would have.
+                call.stage = consult.stage.clone();
+                self.state.set_deadline(until, Deadline::Call(id));
+            }
+        }
+        let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
+        for old in rung {
+            self.move_leg((other, old.id), id, old.role.clone());
+            // If a trunk refuses, the next attempt dials the number that this names.
+            let payer = State::payer(&consult, old);
+            let paid =
+                payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
+            let call = self.state.calls.get_mut(&id);
+            if let Some(leg) = call.and_then(|call| call.leg_mut(old.id)) {
+                (leg.want, leg.started_at) = (DesiredLegState::Alert, now);
+                leg.forwarded = old.forwarded.clone().or(paid);
+            }
+            self.track_outbound_call(id);
+            if consult.ring_group().is_none() {
+                self.start_no_answer_timeout(id, &old.role);
+            }
+        }
+    }
+
+    /// Ends a call whose party, or whose caller's wish, goes on in another one.
+    fn leave_for(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
+        self.record_join(id, Some(other));
+        self.move_monitors(id, other);
+        self.clear_call(id, ending);
+    }
+
+    /// Runs a REFER on a room leg as a transfer of the other call into the room, and returns its outcome. `None` if
+    /// the other dialog does not exist.
+    fn refer_from_room(&mut self, seat: OtherLeg, other: OtherLeg) -> Option<Cause> {
+        let room = self.state.calls.get(&seat.call)?;
+        let call = self
+            .state
+            .calls
+            .get(&other.call)
+            .filter(|call| call.tenant == room.tenant && !call.is_over())?;
+        let own = call.leg(other.leg).filter(|leg| leg.is_live())?;
+        let may = call.room().is_none()
+            && self.can_transfer(call, other.leg)
+            && self.is_same_party((room, room.leg(seat.leg)?), (call, own));
+        if !may {
+            return Some(DECLINED);
+        }
+        self.handle_refer(
+            other.call,
+            (other.leg, 0),
+            String::new(),
+            TransferMode::There(seat),
+        );
+        match self.transfer_progress(other.call)? {
+            TransferProgress::Over(cause) | TransferProgress::Returns(cause) => Some(cause),
+            TransferProgress::Rings => None,
+        }
+    }
+
+    /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
+    /// has asked in another call. A request that cannot be carried out is kept as well, so that its
+    /// sender is told.
+    pub(crate) fn handle_refer(
+        &mut self,
+        id: CallId,
+        (leg, request): (LegId, u32),
+        to: String,
+        asks: TransferMode,
+    ) {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&id);
+        let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
+            return;
+        };
+        let is_same = |one: &Transfer| request != 0 && (one.leg, one.request) == (leg, request);
+        if !row.is_live() || call.transfers.iter().any(is_same) {
+            return;
+        }
+        let by = self.party_at(call, row);
+        if let TransferMode::There(other) = asks
+            && self.can_transfer_seat(call, leg)
+        {
+            let seat = OtherLeg { call: id, leg };
+            let to = self.consulted_number(seat);
+            let outcome = self
+                .refer_from_room(seat, other)
+                .unwrap_or(Cause::NO_DIALOG);
+            if let Some(room) = self.state.calls.get_mut(&id) {
+                room.record_room_refer(Transfer {
+                    request,
+                    progress: TransferProgress::Over(outcome),
+                    consult: (outcome == Cause::NORMAL).then_some(other.call),
+                    ..Transfer::new(leg, by.number, to, now)
+                });
+            }
+            return;
+        }
+        let may = self.can_transfer(call, leg);
+        let to = match asks {
+            TransferMode::There(other) => self.consulted_number(other),
+            TransferMode::Nobody | TransferMode::Here => to,
+        };
+        let transfer = Transfer {
+            request,
+            progress: TransferProgress::Over(Cause::FORBIDDEN),
+            asks_first: asks == TransferMode::Here,
+            ..Transfer::new(leg, by.number.clone(), to.clone(), now)
+        };
+        if may {
+            self.release_command_hold(id, leg);
+        }
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        if !may {
+            // Both parties asked at once: the last entry stays that of the first.
+            if (1..=limits::TRANSFERS_PER_CALL).contains(&call.transfers.len()) {
+                call.transfers.insert(0, transfer);
+            }
+            return;
+        }
+        // The last place is for one that succeeds: failed ones make room, the oldest first.
+        if call.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
+            && let Some(failed) = call.transfers.iter().position(Transfer::had_no_effect)
+        {
+            call.transfers.remove(failed);
+        }
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.prune_unanswered_legs();
+        }
+        call.transfers.push(transfer);
+        let fields = [("by", Value::from(by.number.as_str())), ("to", to.into())];
+        self.event("call.transferred", id, fields);
+        let refused = match asks {
+            TransferMode::There(other) => self.join_calls(id, leg, other).err(),
+            TransferMode::Nobody | TransferMode::Here => self.route_transfer(id, leg, &by).err(),
+        };
+        match (refused, self.transfer_progress(id)) {
+            // Nothing has changed yet.
+            (Some(cause), Some(TransferProgress::Over(_))) => {
+                self.set_transfer_progress(id, TransferProgress::Over(cause))
+            }
+            (Some(cause), _) => {
+                self.recall_transfer(id, cause);
+            }
+            (None, _) => {}
+        }
+    }
+}

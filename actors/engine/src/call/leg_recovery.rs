@@ -1,0 +1,80 @@
+//! Leg recovery: a phone's dialog did not survive a re-INVITE failover, and the owner redials the phone.
+//!
+//! The leg keeps its id and counts as holding meanwhile, so stages, agents, recordings and statistics see only a hold.
+//! After the grace period it ends like the leg of a dead phone (see `stages::party_loss`).
+
+use strowger_model::call::{Cause, DesiredLegState, LegRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+
+use crate::Engine;
+
+impl Engine {
+    /// Starts the grace period, or restarts it after a further failover.
+    pub(super) fn begin_leg_recovery(&mut self, id: CallId, leg: LegId) -> Option<()> {
+        let now = self.state.meta.now;
+        let until = now.plus(limits::LEG_RECOVERY_MS);
+        let row = self
+            .state
+            .calls
+            .get_mut(&id)?
+            .leg_mut(leg)
+            .filter(|row| row.is_established())?;
+        row.recovery_until = Some(until);
+        let was_held = std::mem::replace(&mut row.held, true);
+        self.state.set_deadline(until, Deadline::Call(id));
+        self.event("call.leg_lost", id, [("leg", leg.to_string().into())]);
+        self.hold_updated(id, leg, now, !was_held);
+        Some(())
+    }
+
+    /// The phone has answered the new dialog. A hold by command continues; the phone's own ended with its old dialog.
+    pub(super) fn finish_leg_recovery(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        store_dialog: impl FnOnce(&mut LegRow),
+    ) -> Option<()> {
+        let row = self.state.calls.get_mut(&id)?.leg_mut(leg)?;
+        store_dialog(row);
+        (row.recovery_until, row.held) = (None, row.held_here);
+        let is_resumed = !row.held;
+        self.event("call.leg_recovered", id, [("leg", leg.to_string().into())]);
+        self.hold_updated(id, leg, self.state.meta.now, is_resumed);
+        Some(())
+    }
+
+    /// Ends the legs whose grace period is over.
+    pub(super) fn leg_recoveries_due(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let legs = self
+            .state
+            .calls
+            .get(&id)
+            .into_iter()
+            .flat_map(|call| &call.legs);
+        let due = legs.filter(|leg| leg.is_recovering() && leg.recovery_until <= Some(now));
+        let due: Vec<LegId> = due.map(|leg| leg.id).collect();
+        for leg in due {
+            self.mark_ending(id, leg, Cause::SILENCE);
+        }
+    }
+
+    /// Turns the end of an expired or unresumable recovery into that of a dead phone, and returns the cause for it.
+    pub(super) fn fail_leg_recovery(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        cause: Cause,
+    ) -> Option<Cause> {
+        let row = self.state.calls.get(&id)?.leg(leg)?;
+        let has_expired =
+            row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
+        if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
+            return None;
+        }
+        self.state.calls.get_mut(&id)?.leg_mut(leg)?.want = DesiredLegState::Answer;
+        Some(Cause::SILENCE)
+    }
+}

@@ -1,0 +1,157 @@
+//! The rows of new calls, and the legs of calls: new ones are added, others are to end, and a hold is noted.
+
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState,
+};
+use strowger_model::command::CallArrived;
+use strowger_model::ids::{AgentId, CallId, LegId};
+use strowger_model::limits;
+use strowger_model::pbx::calls::is_ringing_leg;
+use strowger_model::site::RecordRule;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use crate::Engine;
+
+impl Engine {
+    /// Notes the recording policy of the route or ring group that led to a leg.
+    pub(crate) fn add_leg_record_rule(&mut self, id: CallId, leg: LegId, rule: Option<RecordRule>) {
+        if rule.is_some()
+            && let Some(leg) = self
+                .state
+                .calls
+                .get_mut(&id)
+                .and_then(|call| call.leg_mut(leg))
+        {
+            leg.record = leg.record.max(rule);
+        }
+    }
+
+    pub(crate) fn new_call(&mut self, mut arrived: CallArrived) -> CallRow {
+        let now = self.state.meta.now;
+        let id = CallId(self.mint_id());
+        let site = self.site(&arrived.tenant);
+        let hold_music = site.and_then(|site| site.hold_music(None));
+        let client = site.and_then(|site| site.client_of_number(&arrived.to));
+        let client = client.cloned();
+        let station = arrived.from.extension.clone().filter(|_| self.has_level(2));
+        let placed_by =
+            station.and_then(|station| self.signed_in_at(&(arrived.tenant.clone(), station)));
+        let leg = LegRow {
+            sip_call_id: std::mem::take(&mut arrived.sip_call_id),
+            remote: arrived.remote.take(),
+            checkpoint: arrived.checkpoint.take(),
+            ..LegRow::new(LegId(self.mint_id()), LegRole::Caller, now)
+        };
+        let stage = Stage::ringing(now.plus(limits::EXTENSION_RING_MS));
+        CallRow {
+            legs: vec![leg],
+            hold_music,
+            client,
+            placed_by,
+            ..CallRow::new(id, arrived, now, stage)
+        }
+    }
+
+    /// Adds an outgoing leg to be rung.
+    pub(crate) fn add_leg(&mut self, id: CallId, role: LegRole, target: LegTarget) -> LegId {
+        let leg_id = LegId(self.mint_id());
+        let leg = LegRow {
+            remote: Some(target.uri.clone()),
+            target: Some(target),
+            ..LegRow::new(leg_id, role, self.state.meta.now)
+        };
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return leg_id;
+        };
+        let station = State::station_of(call, &leg.role);
+        call.legs.push(leg);
+        if let Some(station) = station {
+            self.occupy_station(&station, id);
+        }
+        leg_id
+    }
+
+    /// The row says whether the far end of this leg holds the others; `changed` if it did not say so before.
+    pub(crate) fn hold_updated(&mut self, id: CallId, leg_id: LegId, at: TimeMs, changed: bool) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let held = call.leg(leg_id).is_some_and(|leg| leg.held);
+        if changed && !held {
+            call.acknowledge_failed_transfer(leg_id);
+        }
+        call.update_hold_time(at.max(call.answered_at.unwrap_or_default()));
+        let agent = call.agent.clone().map(|agent| (call.tenant.clone(), agent));
+        if let Some(key) = agent {
+            self.state.agents.mark_pending(&key);
+        }
+        if changed {
+            let kind = if held { "call.held" } else { "call.resumed" };
+            self.event(kind, id, [("leg", leg_id.to_string().into())]);
+            self.arm_hold_timeout(id);
+        }
+    }
+
+    pub(crate) fn mark_ending(&mut self, id: CallId, leg: LegId, cause: Cause) {
+        if let Some(leg) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg))
+        {
+            leg.want = DesiredLegState::End(cause);
+        }
+    }
+
+    pub(crate) fn record_join(&mut self, id: CallId, other: Option<CallId>) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.joined = other;
+        }
+    }
+
+    /// True while a leg to the agent's phone is up or being made for `call`.
+    pub(crate) fn has_live_agent_leg(row: &CallRow, agent: &AgentId) -> bool {
+        let role = LegRole::Agent(agent.clone());
+        row.legs
+            .iter()
+            .any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
+    }
+
+    /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would
+    /// hear nothing otherwise.
+    pub(crate) fn release_command_hold(&mut self, id: CallId, leg: LegId) {
+        let row = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg));
+        let Some(row) = row.filter(|row| row.held_here) else {
+            return;
+        };
+        let is_recovering = row.is_recovering();
+        (row.held, row.held_here) = (is_recovering, false);
+        self.hold_updated(id, leg, self.state.meta.now, !is_recovering);
+    }
+
+    /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
+    pub(crate) fn cancel_conference_invites(&mut self, id: CallId) {
+        let call = self.state.calls.get_mut(&id);
+        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        for leg in legs.filter(|leg| is_conference_invite(leg)) {
+            leg.want = DesiredLegState::End(Cause::CANCELLED);
+        }
+    }
+}
+
+/// Host and port of a SIP URI as they are written.
+pub(crate) fn host_part(uri: &str) -> &str {
+    let rest = uri.rsplit_once('@').map_or(uri, |(_, rest)| rest);
+    rest.split([';', '?', '>']).next().unwrap_or(rest)
+}
+
+/// True for a phone that rings for somebody who is to be added.
+pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
+    is_ringing_leg(leg) && !leg.is_monitor()
+}

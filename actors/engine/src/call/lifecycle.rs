@@ -1,0 +1,568 @@
+//! Calls: arrival, what was seen of their legs, and their end.
+
+use strowger_model::call::hangup_prompt::HangupPrompt;
+use strowger_model::call::quality::LegQuality;
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{
+    CallRow, Cause, Codec, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
+use strowger_model::command::{CallArrived, DelayedObservation, Observation, Rejection, Reply};
+use strowger_model::ids::{CallId, HoursName, LegId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::ports::Rows;
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use crate::Engine;
+use crate::call::stages::handler;
+use crate::pbx::transfer::TransferMode;
+
+/// Details of a leg that was answered.
+struct Answered {
+    sip_call_id: String,
+    remote: Option<String>,
+    codec: Codec,
+    checkpoint: Vec<u8>,
+    is_secure: bool,
+}
+
+impl Answered {
+    fn store_in(self, leg: &mut LegRow) {
+        leg.sip_call_id = self.sip_call_id;
+        leg.remote = self.remote.or_else(|| leg.remote.take());
+        leg.codec = Some(self.codec);
+        leg.checkpoint = Some(self.checkpoint);
+        leg.is_secure = self.is_secure;
+    }
+}
+
+impl Engine {
+    /// Admits a new call and decides what becomes of it.
+    pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
+        let current = self.state.addresses.get(&arrived.address);
+        let entitled = current
+            .is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
+        if !entitled {
+            return Reply::Refused(Rejection::Stale);
+        }
+        let Some(site) = self.site(&arrived.tenant).cloned() else {
+            return Reply::Refused(Rejection::NotFound(format!("tenant {}", arrived.tenant)));
+        };
+        let replaces = arrived.replaces;
+        let turned_away = self.guest_rejection(&arrived.tenant, &arrived.from, &arrived.to);
+        if let Some(cause) = turned_away.filter(|_| replaces.is_none()) {
+            return Reply::CallRefused(cause);
+        }
+        let source = arrived.source;
+        if source.is_some_and(|source| self.is_at_guest_limit(source)) {
+            return Reply::CallRefused(Cause::STRANGERS);
+        }
+        let blocked = self.blocked_by(&site, (&arrived.from, &arrived.to), self.state.meta.now);
+        let blocked = blocked.map(|entry| entry.pattern.clone());
+        if blocked.is_some() && !arrived.from.is_authenticated() {
+            return Reply::CallRefused(Cause::BLOCKED);
+        }
+        let destination = self.route_arrival(&site, &arrived);
+        let destination = self.or_follow_me_code(&site, &arrived.from, &arrived.to, destination);
+        if let Some(cause) =
+            self.unlogged_limit_rejection(&arrived.tenant, &arrived.from, &destination)
+        {
+            return Reply::CallRefused(cause);
+        }
+        if let Some(pattern) = blocked {
+            return self.reject_blocked(arrived, &pattern);
+        }
+        if self.exceeds_channel_quota(&site, &arrived)
+            && !matches!(destination, Destination::Emergency { .. })
+            && self
+                .emergency_caller_at(&site, &arrived.to, self.state.meta.now)
+                .is_none()
+        {
+            return self.reject_over_quota(arrived);
+        }
+        self.admit_call(rows, &site, arrived, destination)
+    }
+
+    /// Only a trunk call leaves a CDR: guests could fill the disk with them.
+    fn reject_over_quota(&mut self, arrived: CallArrived) -> Reply {
+        if arrived.from.is_authenticated() {
+            let call = self.new_call(arrived);
+            let id = call.id;
+            self.emit_arrival(&call);
+            self.state.calls.insert(call);
+            self.close_call(id, (Disposition::Rejected, Cause::CLIENT_QUOTA));
+        }
+        Reply::CallRefused(Cause::CLIENT_QUOTA)
+    }
+
+    /// An emergency caller ID needs no `[[number]]`: its callback reaches the extension that presented it.
+    fn route_arrival(&self, site: &Site, arrived: &CallArrived) -> Destination {
+        let is_open = |hours: &HoursName| self.is_open(&arrived.tenant, hours);
+        let destination = route(
+            site,
+            is_open,
+            &arrived.from,
+            self.without_agent_number(&arrived.to),
+        );
+        let destination = self.or_direct_voicemail(site, &arrived.from, &arrived.to, destination);
+        if arrived.from.trunk.is_some()
+            && matches!(
+                destination,
+                Destination::Refused(_) | Destination::Closed(_)
+            )
+            && let Some(row) = self.emergency_caller_at(site, &arrived.to, self.state.meta.now)
+        {
+            return Destination::Extension(row.extension.clone());
+        }
+        self.or_echo_test(site, (&arrived.from, &arrived.to), destination)
+    }
+
+    /// A blocked call leaves a CDR, but takes no channel and causes no CRM lookup.
+    fn reject_blocked(&mut self, arrived: CallArrived, pattern: &str) -> Reply {
+        let call = self.new_call(arrived);
+        let id = call.id;
+        self.emit_arrival(&call);
+        self.count_blocked(id, &call.tenant, pattern);
+        self.state.calls.insert(call);
+        self.close_call(id, (Disposition::Rejected, Cause::BLOCKED));
+        Reply::CallRefused(Cause::BLOCKED)
+    }
+
+    fn emit_arrival(&mut self, call: &CallRow) {
+        let fields = [
+            ("from", Value::from(call.from.number.as_str())),
+            ("to", Value::from(call.to.as_str())),
+        ];
+        self.event("call.arrived", call.id, fields);
+    }
+
+    fn admit_call(
+        &mut self,
+        rows: &dyn Rows,
+        site: &Site,
+        arrived: CallArrived,
+        destination: Destination,
+    ) -> Reply {
+        let replaces = arrived.replaces;
+        let is_emergency = matches!(destination, Destination::Emergency { .. });
+        let is_closed = replaces.is_none() && self.is_after_hours(site, &arrived.to, &destination);
+        let crowded = self.reject_over_call_limit(&arrived.tenant, &arrived.from, &destination);
+        let party = self.match_customer(rows, &arrived);
+        let called = arrived.called;
+        let mut call = self.new_call(arrived);
+        let (id, leg) = (
+            call.id,
+            call.legs.first().map(|leg| leg.id).unwrap_or_default(),
+        );
+        self.emit_arrival(&call);
+        if let Some(party) = party {
+            self.attach_matched_customer(&mut call, site, party);
+        }
+        let tenant = call.tenant.clone();
+        let caller = call.from.extension.clone();
+        self.state.calls.insert(call);
+        if is_closed {
+            self.attach_fact(id, None, None, Fact::Closed);
+        }
+        self.state.batch.own_crm.callers.push((id, called));
+        if let Some(extension) = caller {
+            self.occupy_station(&(tenant.clone(), extension), id);
+        }
+        let seized = self.seize_incoming(id, is_emergency);
+        let refused = if let Some(cause) = crowded {
+            Some((Disposition::Rejected, cause))
+        } else if let Err(cause) = seized {
+            Some((Disposition::Failed, cause))
+        } else if let Some(other) = replaces {
+            self.pick_up_leg(id, other)
+        } else if self.outage_on_arrival(id, &destination) {
+            None
+        } else {
+            self.route_call(id, destination, called)
+        };
+        match refused {
+            Some(ending) => {
+                self.close_call(id, ending);
+                Reply::CallRefused(ending.1)
+            }
+            None => Reply::Call { call: id, leg },
+        }
+    }
+
+    /// Merges observations of the owner; of those of a former owner, only the ones that still hold.
+    /// Those of a leg that has joined another call are merged there.
+    pub(crate) fn call_observed(
+        &mut self,
+        id: CallId,
+        epoch: u32,
+        observations: Vec<DelayedObservation>,
+    ) -> Reply {
+        let current = self.state.calls.get(&id).map(|call| call.epoch);
+        let is_stale = current.is_some_and(|current| current != epoch);
+        let mut is_out_of_date = is_stale;
+        for one in observations {
+            // An observation before this one may have let the leg join another call.
+            let joined = self.joined_call(one.observation.leg());
+            if let Some(other) = joined.filter(|other| *other != id) {
+                is_out_of_date |= !one.observation.outlives_owner();
+                // No call has this epoch: for the other call it comes from a former owner.
+                self.call_observed(other, u32::MAX, vec![one]);
+                continue;
+            }
+            if current.is_none() || is_stale && !one.observation.outlives_owner() {
+                continue;
+            }
+            let seen_at = self.state.meta.now.before(one.age_ms);
+            match one.observation {
+                Observation::LegAnswered {
+                    leg,
+                    sip_call_id,
+                    remote,
+                    codec,
+                    checkpoint,
+                    is_secure,
+                } => {
+                    let answered = Answered {
+                        sip_call_id,
+                        remote,
+                        codec,
+                        checkpoint,
+                        is_secure,
+                    };
+                    self.leg_answered(id, leg, answered);
+                }
+                Observation::LegEnded {
+                    leg,
+                    sip_call_id,
+                    cause,
+                    forward,
+                    other_than,
+                    quality,
+                } => {
+                    self.record_redirect(id, leg, forward);
+                    self.record_failed_address(id, leg, other_than);
+                    self.note_quality(id, leg, quality);
+                    self.leg_ended(id, leg, (seen_at, sip_call_id), cause);
+                }
+                Observation::LegHeld {
+                    leg,
+                    held,
+                    codec,
+                    checkpoint,
+                } => {
+                    self.leg_held(id, leg, (seen_at, held), (codec, checkpoint));
+                }
+                Observation::Confirmed { leg } => {
+                    self.room_prompt_finished(id, leg);
+                    if let Some(stage) = self.stage_of(id, leg) {
+                        handler(&stage).on_playback_finished(self, id);
+                    }
+                }
+                Observation::KeyPressed { leg, key } => self.digit_received(id, leg, key),
+                Observation::LegSilent { leg, other_than } => {
+                    self.record_failed_address(id, leg, other_than);
+                    let row = self.state.calls.get(&id).and_then(|call| call.leg(leg));
+                    if row.is_some_and(|row| row.external.is_some()) {
+                        self.attempt_timed_out(id, leg);
+                    } else if let Some(stage) = self.stage_of(id, leg) {
+                        handler(&stage).on_no_response(self, id, leg);
+                    }
+                }
+                Observation::Carrier { leg, response } => {
+                    self.carrier_responded(id, leg, response);
+                }
+                Observation::HungUpDuring { leg, prompt } => {
+                    self.note_hangup_prompt(id, leg, prompt)
+                }
+                Observation::AbandonMessageStarted { waited_ms, .. } => {
+                    self.abandon_message_started(id, seen_at, waited_ms);
+                }
+                Observation::DialogLost { leg } => _ = self.begin_leg_recovery(id, leg),
+                Observation::Admitted { .. } => self.note_admitted(id),
+                Observation::Amd { result, .. } => self.amd_ended(id, result),
+                Observation::Introduced { leg } => self.whisper_finished(id, leg),
+                Observation::LegMedia { leg, media } => self.set_media_kind(id, leg, media),
+                Observation::LegHeard { leg } => {
+                    self.leg_media_received(id, leg);
+                    if let Some(stage) = self.stage_of(id, leg) {
+                        handler(&stage).on_caller_confirmed(self, id);
+                    }
+                }
+                Observation::Referred {
+                    leg,
+                    request,
+                    to,
+                    joins,
+                } => {
+                    let asks = joins.map_or(TransferMode::Nobody, TransferMode::There);
+                    self.handle_refer(id, (leg, request), to, asks);
+                }
+                Observation::Dialled { leg, digits } => self.handle_in_call_digits(id, leg, digits),
+                Observation::ModeratorPinTyped { leg } => self.moderator_pin_entered(id, leg),
+                Observation::PinTyped { leg, is_right } => self.room_pin_entered(id, leg, is_right),
+                Observation::MenuAnswered {
+                    leg,
+                    prompt,
+                    answer,
+                } => self.handle_menu_input(id, (leg, prompt), &answer),
+                Observation::Bot {
+                    leg,
+                    prompt,
+                    report,
+                } => {
+                    self.bot_reported(id, (leg, prompt), report);
+                }
+                Observation::DigitsTyped {
+                    leg,
+                    prompt,
+                    digits,
+                } => self.save_partial_digits(id, (leg, prompt), digits),
+                Observation::NewPin { prompt, hash, .. } => self.new_pin_entered(id, prompt, hash),
+                Observation::SoundKept {
+                    recording,
+                    is_safe,
+                    is_silent,
+                    ..
+                } => self.audio_replicated(id, recording, (is_safe, is_silent)),
+                Observation::SoundMissing {
+                    leg,
+                    sound,
+                    is_lost,
+                } => self.audio_missing(id, leg, (sound, is_lost)),
+            }
+        }
+        if current.is_some() {
+            self.finish_clearing(id);
+        }
+        match current {
+            _ if is_out_of_date => Reply::Refused(Rejection::Stale),
+            None => Reply::Refused(Rejection::NotFound(id.to_string())),
+            Some(_) => Reply::Done,
+        }
+    }
+
+    fn digit_received(&mut self, id: CallId, leg: LegId, key: DtmfDigit) {
+        if self.handle_confirmation_digit(id, leg, key).is_some() {
+            return;
+        }
+        let caller = self.state.calls.get(&id).and_then(CallRow::caller);
+        let is_callers = caller.is_some_and(|caller| caller.id == leg);
+        let stage = self.stage_of(id, leg).filter(|_| is_callers);
+        if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
+            handler(&stage).on_dtmf(self, id, key);
+        }
+    }
+
+    fn note_hangup_prompt(&mut self, id: CallId, leg: LegId, prompt: HangupPrompt) {
+        // An agent's answer may have been committed first.
+        if let Some(call) = self
+            .state
+            .calls
+            .get_mut_quietly(&id)
+            .filter(|call| call.records_hangup_prompt(leg))
+        {
+            call.hangup_prompt = Some(prompt);
+        }
+    }
+
+    fn note_admitted(&mut self, id: CallId) {
+        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.unconfirmed_since = None;
+        }
+    }
+
+    /// Notes how the sound of a leg arrived, for the record.
+    fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
+        let leg = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg));
+        if let Some(leg) = leg.filter(|_| quality.is_some()) {
+            leg.quality = quality;
+        }
+    }
+
+    fn leg_answered(&mut self, id: CallId, leg_id: LegId, answered: Answered) {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&id);
+        let Some(leg) = call.and_then(|call| call.leg(leg_id)) else {
+            return;
+        };
+        if leg.is_recovering() {
+            self.finish_leg_recovery(id, leg_id, |leg| answered.store_in(leg));
+            return;
+        }
+        // The caller's leg may have been made ready for an answer that came too late.
+        let is_late = leg.role == LegRole::Caller && leg.want != DesiredLegState::Answer;
+        if leg.seen != ObservedLegState::Fresh || is_late {
+            return;
+        }
+        let call = self.state.calls.get_mut(&id);
+        let Some(leg) = call.and_then(|call| call.leg_mut(leg_id)) else {
+            return;
+        };
+        leg.seen = ObservedLegState::Answered;
+        leg.answered_at = Some(now);
+        answered.store_in(leg);
+        leg.late = matches!(leg.want, DesiredLegState::End(_));
+        let leg = leg.clone();
+        self.note_admitted(id);
+        self.update_trunk_health(id, leg_id, None);
+        self.record_contact_answer(id, &leg);
+        self.start_billing(leg_id);
+        if self.await_confirmation(id, leg_id).is_some() {
+            return;
+        }
+        self.arm_duration(id, leg_id);
+        let Some(stage) = self.stage_of(id, leg_id).filter(|_| !leg.late) else {
+            return;
+        };
+        self.emit_party_event("call.answered", id, leg_id);
+        match leg.role {
+            LegRole::Caller => handler(&stage).on_caller_answered(self, id),
+            LegRole::Supervisor(_) => self.monitor_answered(id, &leg),
+            _ => handler(&stage).on_answer(self, id, &leg),
+        }
+    }
+
+    fn leg_ended(
+        &mut self,
+        id: CallId,
+        leg_id: LegId,
+        (seen_at, sip_call_id): (TimeMs, String),
+        cause: Cause,
+    ) {
+        if !self.is_leg_live(id, leg_id) {
+            return;
+        }
+        let cause = self.fail_leg_recovery(id, leg_id, cause).unwrap_or(cause);
+        self.extend_recall_window(id, leg_id, cause);
+        let is_campaign = self.has_level(3)
+            && self
+                .state
+                .calls
+                .get(&id)
+                .is_some_and(|call| call.task.is_some());
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(leg) = call.leg_mut(leg_id) else {
+            return;
+        };
+        leg.seen = ObservedLegState::Ended;
+        (leg.held, leg.held_here) = (false, false);
+        // No leg ends before its committed start.
+        let ended_at = seen_at.max(leg.answered_at.unwrap_or(leg.started_at));
+        leg.ended_at = Some(ended_at);
+        leg.cause = Some(cause);
+        leg.checkpoint = None;
+        if leg.sip_call_id.is_empty() {
+            // A failover ends unanswered legs itself, so this report is from the node that would have sent the INVITE.
+            leg.is_unsent = is_campaign
+                && leg.is_outside_party()
+                && leg.answered_at.is_none()
+                && sip_call_id.is_empty();
+            leg.sip_call_id = sip_call_id;
+        }
+        let leg = leg.clone();
+        let (stage, tenant) = (call.stage.clone(), call.tenant.clone());
+        let is_served = call.is_served_leg(&leg);
+        call.update_hold_time(ended_at);
+        let trunk = State::trunk_of(call, &leg);
+        self.state.joined.remove(&leg_id);
+        self.finish_extension_leg(id, &leg);
+        self.disarm_duration(id, leg_id);
+        self.vacate_leg(id, &leg.role);
+        self.untrack_outbound_leg(id, &leg);
+        if let LegRole::Extension(extension) = &leg.role
+            && leg.answered_at.is_none()
+        {
+            self.record_contact_response(&(tenant, extension.clone()), &leg);
+        }
+        if let Some(trunk) = trunk {
+            self.update_trunk_health(id, leg_id, Some(cause));
+            self.release_leg_channel(&trunk, (id, leg_id), cause);
+        }
+        if leg.connected_at().is_some() || !Self::is_failover_cause(cause) {
+            // Before the call goes on elsewhere, so that it does not count twice.
+            self.close_bill(leg_id, ended_at);
+        }
+        self.fail_over_external(id, &leg);
+        match handler(&stage)
+            .caller_hangup_ending(cause)
+            .filter(|_| is_served)
+        {
+            Some(ending) => self.clear_call(id, ending),
+            // The talk goes on as if nobody had listened.
+            None if leg.is_monitor() => {}
+            None => handler(&stage).on_leg_ended(self, id, &leg),
+        }
+        self.prune_monitors(id);
+        if let LegRole::Agent(agent) = &leg.role {
+            self.agent_leg_ended(id, agent);
+        }
+        // Unless another attempt has taken its place, and its bill.
+        self.close_bill(leg_id, ended_at);
+    }
+
+    fn leg_held(
+        &mut self,
+        id: CallId,
+        leg_id: LegId,
+        (seen_at, held): (TimeMs, bool),
+        (codec, checkpoint): (Option<Codec>, Vec<u8>),
+    ) {
+        if !self.is_leg_live(id, leg_id) {
+            return;
+        }
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Some(leg) = call.leg_mut(leg_id) else {
+            return;
+        };
+        // A session that is only refreshed does not end a hold by command.
+        leg.held_here &= !held;
+        let held = held || leg.held_here || leg.is_recovering();
+        let changed = leg.held != held;
+        leg.held = held;
+        leg.codec = codec.or(leg.codec);
+        leg.checkpoint = Some(checkpoint);
+        self.hold_updated(id, leg_id, seen_at, changed);
+    }
+
+    fn is_leg_live(&self, id: CallId, leg: LegId) -> bool {
+        let call = self.state.calls.get(&id);
+        let leg = call.and_then(|call| call.leg(leg));
+        leg.is_some_and(LegRow::is_live)
+    }
+
+    /// The stage of a call that has this leg.
+    fn stage_of(&self, id: CallId, leg: LegId) -> Option<Stage> {
+        let call = self.state.calls.get(&id)?;
+        call.leg(leg).map(|_| call.stage.clone())
+    }
+
+    /// A deadline of a call has passed.
+    pub(crate) fn call_due(&mut self, id: CallId) {
+        self.screen_pop_due(id);
+        self.transferors_due(id);
+        self.monitors_due(id);
+        self.leg_recoveries_due(id);
+        self.confirmations_due(id);
+        self.confirm_ringing(id);
+        self.confirm_bot_session(id);
+        self.dial_paced(id);
+        let call = self.state.calls.get(&id);
+        let now = call.map(|call| (call.stage.clone(), call.record_phase().copied()));
+        if let Some((stage, speaking)) = now {
+            handler(&stage).on_deadline(self, id);
+            self.voice_capture_due(id, speaking);
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! Call control: the rules that `apply` runs.
+
+mod actions;
+mod answer_confirmation;
+mod data;
+mod duration;
+mod join;
+mod leg_move;
+mod leg_recovery;
+pub(crate) mod legs;
+mod lifecycle;
+mod party_events;
+mod redirect;
+mod segments;
+mod send_dtmf;
+mod set_data;
+pub(crate) mod stages;

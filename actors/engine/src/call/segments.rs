@@ -1,0 +1,44 @@
+//! After each command, the calls that it changed note what goes on in them now.
+
+use strowger_model::call::CallRow;
+use strowger_model::call::segment::{Segment, SegmentKind};
+use strowger_model::ids::{CallId, LegId};
+
+use crate::Engine;
+
+impl Engine {
+    /// Notes in a call that has changed which of its parts are over, and which have begun.
+    pub(crate) fn update_segments(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&id);
+        let Some(segments) = call.and_then(|call| call.updated_segments(now)) else {
+            return;
+        };
+        for leg in call
+            .map(|call| newly_ringing(call, &segments))
+            .unwrap_or_default()
+        {
+            self.emit_party_event("call.ringing", id, leg);
+        }
+        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.segments = segments;
+        }
+    }
+}
+
+/// One leg of each party that rings in `updated`, and did not before.
+fn newly_ringing(call: &CallRow, updated: &[Segment]) -> Vec<LegId> {
+    let is_ringing = |one: &Segment| one.kind == SegmentKind::Ring && one.to.is_none();
+    updated
+        .iter()
+        .filter(|new| {
+            is_ringing(new)
+                && !call
+                    .segments
+                    .iter()
+                    .any(|old| is_ringing(old) && old.party == new.party)
+        })
+        .filter_map(|new| call.legs.iter().rfind(|leg| leg.role == new.party))
+        .map(|leg| leg.id)
+        .collect()
+}

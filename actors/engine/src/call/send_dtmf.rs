@@ -1,0 +1,74 @@
+//! DTMF that a command sends. The row queues it, and the call's owner plays it.
+
+use strowger_model::call::control::{ControlError, DtmfSequence, QueuedDtmf};
+use strowger_model::call::{CallRow, DesiredLegState, LegRow, ObservedLegState};
+use strowger_model::command::Rejection;
+use strowger_model::ids::{AgentId, CallId, LegId, TenantId};
+use strowger_model::limits;
+
+use crate::Engine;
+
+impl Engine {
+    /// Queues a sequence behind the call's earlier ones.
+    pub(crate) fn queue_dtmf(
+        &mut self,
+        tenant: &TenantId,
+        (id, leg): (CallId, Option<LegId>),
+        sequence: DtmfSequence,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        let now = self.state.meta.now;
+        let (call, agent) = self.call_and_agent(tenant, id, agent)?;
+        let own = agent.map(|agent| self.live_agent_leg(call, agent));
+        let candidates = call.legs.iter().filter(|row| {
+            takes_dtmf(call, row)
+                && leg.is_none_or(|leg| leg == row.id)
+                && own.is_none_or(|own| own.is_some_and(|own| is_peer(call, own.id, row.id)))
+        });
+        // The consulted party, else an external one, else the one that was called last.
+        let consulted = call.consulting_leg().and_then(|leg| call.consult_peer(leg));
+        let remote = candidates.max_by_key(|row| {
+            (
+                consulted.is_some_and(|one| one.id == row.id),
+                self.party_at(call, row).extension.is_none(),
+            )
+        });
+        let leg = remote
+            .ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?
+            .id;
+        let epoch = call.epoch;
+        let last = call.dtmf.last().filter(|last| last.epoch == epoch);
+        let start = last.map_or(now, |last| last.until.max(now));
+        let until = start.plus(sequence.steps().map(|(_, ms)| ms).sum());
+        if until.since(now) > limits::DTMF_BACKLOG_MS {
+            return Err(Rejection::CallControl(ControlError::DtmfBacklog));
+        }
+        let serial = self.mint_id();
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.dtmf
+                .retain(|one| one.until.plus(limits::DTMF_KEPT_MS) > now);
+            call.dtmf.push(QueuedDtmf {
+                serial,
+                epoch,
+                leg,
+                sequence,
+                until,
+            });
+        }
+        Ok(())
+    }
+}
+
+fn takes_dtmf(call: &CallRow, leg: &LegRow) -> bool {
+    leg.seen == ObservedLegState::Answered
+        && leg.want == DesiredLegState::Answer
+        && !leg.is_monitor()
+        && call.emergency.is_none()
+        && call.secure_dtmf_requester().is_none()
+}
+
+fn is_peer(call: &CallRow, own: LegId, other: LegId) -> bool {
+    call.peers(own)
+        .chain(call.consult_peer(own))
+        .any(|peer| peer.id == other)
+}

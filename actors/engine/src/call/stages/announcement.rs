@@ -1,0 +1,54 @@
+//! The caller hears an announcement, once; then the call ends.
+
+use strowger_model::call::stage::{FinalAnnouncement, Stage};
+use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::CallId;
+use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_model::limits;
+
+use super::playback::PlaybackStage;
+use crate::Engine;
+
+impl PlaybackStage for FinalAnnouncement {
+    fn ending(&self, _cause: Cause) -> (Disposition, Cause) {
+        self.ending
+    }
+
+    fn on_timeout(&self, engine: &mut Engine, call: CallId) {
+        if self.until <= engine.state.meta.now {
+            engine.clear_call(call, self.ending);
+        }
+    }
+}
+
+impl Engine {
+    /// Tells a caller something, after which the call ends.
+    pub(crate) fn announce_and_hang_up(
+        &mut self,
+        id: CallId,
+        (language, what): (Language, Announcement),
+        ending: (Disposition, Cause),
+    ) {
+        let until = self.state.meta.now.plus(limits::TELLING_MS);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::Telling(FinalAnnouncement {
+                language,
+                what,
+                ending,
+                until,
+            });
+            if let Some(leg) = call.legs.first_mut() {
+                leg.want = DesiredLegState::Answer;
+            }
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+
+    /// A caller is answered, told that nobody is there, and the call ends.
+    pub(crate) fn announce_closed(&mut self, id: CallId, language: Language) {
+        let ending = (Disposition::Rejected, Cause::CLOSED);
+        self.announce_and_hang_up(id, (language, Announcement::Closed), ending);
+        self.event("call.closed", id, []);
+    }
+}

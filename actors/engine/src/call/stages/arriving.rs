@@ -1,0 +1,62 @@
+//! The caller is known by an address alone, and has come to a queue. Over UDP anybody can forge such a call: it would
+//! take a place there, an agent's time, and the callback of the customer whose number it shows.
+//!
+//! So the caller is answered first, and enters the queue with the ACK of that answer, which a forger never gets. A
+//! carrier sends it a round trip later.
+
+use strowger_model::call::stage::AwaitingAck;
+use strowger_model::call::{AckProof, CallRow, Cause, Disposition};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::CallId;
+use strowger_model::limits;
+
+use super::{StageHandler, unanswered_ending};
+use crate::Engine;
+
+impl StageHandler for AwaitingAck {
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
+    }
+
+    /// A leg that is up for so long has its ACK, even if nobody has said so.
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        let now = engine.state.meta.now;
+        let first = engine.state.calls.get(&call).and_then(CallRow::caller);
+        let answered_at = first.and_then(|first| first.answered_at);
+        let until = answered_at.unwrap_or(now).plus(limits::ACK_MS);
+        if until > now {
+            return engine.state.set_deadline(until, Deadline::Call(call));
+        }
+        engine.enter_with_ack(call, self);
+    }
+
+    fn on_caller_confirmed(&self, engine: &mut Engine, call: CallId) {
+        engine.enter_with_ack(call, self);
+    }
+}
+
+impl Engine {
+    /// The ACK has come: the caller enters the queue.
+    fn enter_with_ack(&mut self, id: CallId, to: &AwaitingAck) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.ack = AckProof::Unneeded;
+        self.continue_to_queue(id, to);
+    }
+
+    /// Resumes a caller's way into a queue, if the site still has it.
+    pub(crate) fn continue_to_queue(&mut self, id: CallId, to: &AwaitingAck) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let queue = (call.tenant.clone(), to.queue.clone());
+        if self.queue_spec(&queue).is_none() {
+            return self.fail_call(id, (Disposition::Rejected, Cause::REMOVED));
+        }
+        self.arrive_in_queue(id, queue.1, to.greeting, to.music);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.set_forwarders(to.forwarded_by.clone());
+        }
+    }
+}

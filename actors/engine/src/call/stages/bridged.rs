@@ -1,0 +1,114 @@
+//! Two parties talk: the caller, and the leg that answered.
+//!
+//! An agent may hear an announcement about the caller first, before the two hear each other. Until
+//! then the caller keeps the place in the queue. If the agent leaves, the caller waits on there as if
+//! nobody had answered, and is offered to the next agent. The caller counts as answered when the two
+//! hear each other, with the wait up to the answer; or when the caller hangs up first.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::stage::{Bridged, Stage};
+use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::operations::event::Value;
+
+use super::{StageHandler, unanswered_ending};
+use crate::Engine;
+
+impl StageHandler for Bridged {
+    /// The call ends in the same way, whichever party hangs up.
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        engine.bridged_leg_ended(call, leg);
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        engine.hold_due(call);
+    }
+}
+
+impl Engine {
+    /// A leg has ended while two parties talk, or an agent hears the announcement about the caller.
+    pub(crate) fn bridged_leg_ended(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        if call.whisper_leg() == Some(leg.id) && call.caller().is_some_and(LegRow::is_live) {
+            self.agent_left_early(id, leg);
+        } else if call.connected_legs().any(|one| one.id == leg.id) {
+            self.talk_over(id, leg);
+        }
+    }
+
+    /// One leg of a bridge has ended. The call ends, unless the other party gets a recall, a requeue, failure
+    /// treatment or a survey.
+    fn talk_over(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let never_up = leg.role == LegRole::Caller && leg.answered_at.is_none();
+        let ending = if never_up && call.visit.is_none() {
+            // The caller's leg never came up: the caller left, or could not be answered, while the
+            // called party's answer was under way.
+            call.answered_at = None;
+            unanswered_ending(leg.cause.unwrap_or(Cause::CANCELLED))
+        } else {
+            (Disposition::Answered, Cause::NORMAL)
+        };
+        let ended_at = leg.ended_at.unwrap_or_default();
+        call.talk_ended_at = call.answered_at.map(|answered| ended_at.max(answered));
+        let goes_on = self.rescue_peer(id, leg).is_some()
+            || self.transferor_left(id, leg.id)
+            || self.requeue_after_phone_loss(id, leg)
+            || self.treat_party_loss(id, leg).is_some()
+            || self.try_start_survey(id, leg);
+        if !goes_on {
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// The agent has heard the announcement: caller and agent hear each other.
+    pub(crate) fn whisper_finished(&mut self, id: CallId, leg: LegId) {
+        let call = self.state.calls.get(&id);
+        if call.is_some_and(|call| call.whisper_leg() == Some(leg)) {
+            self.commit_queue_answer(id);
+        }
+    }
+
+    /// The agent's leg has ended before the agent heard the caller, for whatever reason: the
+    /// caller waits on at the same place.
+    fn agent_left_early(&mut self, id: CallId, leg: &LegRow) {
+        let LegRole::Agent(agent) = &leg.role else {
+            return;
+        };
+        let cause = leg.cause.unwrap_or(Cause::CANCELLED);
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Waiting;
+        (call.agent, call.announcement) = (None, None);
+        (call.answered_at, call.talk_ended_at) = (None, None);
+        (call.held_since, call.held_ms) = (None, 0);
+        let key = (call.tenant.clone(), agent.clone());
+        // Other phones of the agent may still have to end.
+        if let Some(row) = self.state.agents.get_mut(&key) {
+            row.activity = AgentActivity::Offered(id);
+        }
+        self.event(
+            "call.requeued",
+            id,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        if let Some(call) = self.state.calls.get(&id).cloned() {
+            self.offer_rejected(&call, &key, cause);
+        }
+        // These deadlines were not looked at while the agent was there.
+        self.state.set_deadline(now, Deadline::Wait(id));
+        self.advance_rule_steps(id);
+        self.arm_guest_media_timer(id);
+    }
+}

@@ -1,0 +1,432 @@
+//! The end of a call: first it is cleared (outcome fixed, queue left, every leg to
+//! end), then, when its last leg has gone, closed (agent freed, record written). Agents who
+//! answered too late may still be told so then: the record does not wait for them.
+//!
+//! Invariant: a call that was admitted, and an attempt of a callback, leave exactly one
+//! record.
+
+use strowger_model::acd::monitoring::CallMonitor;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::stage::Stage;
+use strowger_model::call::stages::clearing::Clearing;
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, CdrId, Extension, HoursName, LegId};
+use strowger_model::ivr::flow::bot::BotStatus;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::pbx::transfer::Talk;
+use strowger_model::security::access::AuditRow;
+use strowger_model::statistics::tally::Fact;
+use strowger_state::State;
+use strowger_state::statistics::QueueContact;
+use strowger_state::store::truncate_for_audit;
+
+use super::StageHandler;
+use crate::Engine;
+
+impl StageHandler for Clearing {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
+}
+
+impl Engine {
+    /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
+    pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        self.wake_slot_watchers(id);
+        self.record_fax_end(id, ending);
+        let now = self.state.meta.now;
+        self.judge_bot_session(id, &BotStatus::Connecting, "");
+        self.abandon_transfer(id);
+        self.stop_mailbox_recording(id);
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        if call.stage == Stage::Clearing {
+            return;
+        }
+        let ending = call.recorded_ending(ending);
+        self.report_unanswered_call(id, ending);
+        if ending.0 == Disposition::Answered {
+            // The caller may have left while the agent still heard the announcement.
+            self.commit_queue_answer(id);
+        }
+        self.dequeue_call(id, ending.0);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let talked = matches!(
+            call.stage,
+            Stage::Bridged(_) | Stage::Consulting(_) | Stage::Conference(_) | Stage::SecureDtmf(_)
+        );
+        call.stage = Stage::Clearing;
+        call.ending.get_or_insert(ending);
+        if talked {
+            call.talk_ended_at.get_or_insert(now);
+        }
+        call.update_hold_time(call.talk_ended_at.filter(|_| talked).unwrap_or(now));
+        if let Some(visit) = &mut call.visit {
+            visit.offers.clear();
+            visit.meant_until = None;
+        }
+        let goes_on = call.joined.is_some();
+        for leg in call.legs.iter_mut().filter(|leg| leg.is_live()) {
+            let everybody = ending.1.q850 == Cause::PREEMPTED.q850;
+            let cause = if everybody || leg.role == LegRole::Caller {
+                ending.1
+            } else if goes_on && leg.seen == ObservedLegState::Fresh {
+                // It is called anew for the other call, and shows no missed call.
+                Cause::ELSEWHERE
+            } else {
+                Cause::NORMAL
+            };
+            leg.want = DesiredLegState::End(cause);
+        }
+        self.state
+            .set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
+        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
+        self.finish_callback_attempt(id, origin, (ending.0, self.refund_of(id, ending.0)));
+    }
+
+    /// The owner had time enough to clear the legs; the call ends without them.
+    pub(crate) fn clearing_due(&mut self, id: CallId) {
+        let ending = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.stage == Stage::Clearing);
+        if let Some(ending) = ending.map(|call| call.ending) {
+            self.warn_unreleased_channels(id);
+            self.close_call(id, ending.unwrap_or((Disposition::Failed, Cause::FAILURE)));
+        }
+    }
+
+    /// Closes the call when its last leg has ended; writes its record when only agents are
+    /// left who answered too late.
+    pub(crate) fn finish_clearing(&mut self, id: CallId) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let ending = call.ending.unwrap_or((Disposition::Failed, Cause::FAILURE));
+        let mut live = call.legs.iter().filter(|leg| leg.is_live()).peekable();
+        if live.peek().is_none() {
+            return self.close_call(id, ending);
+        }
+        let clearing = call.stage == Stage::Clearing && !call.recorded;
+        if clearing && live.all(LegRow::has_answered_late) {
+            self.record_early(id, ending);
+        }
+    }
+
+    fn record_early(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.recorded = true;
+        let call = call.clone();
+        self.record(&call, ending);
+    }
+
+    /// Writes the record of a call and counts its talk.
+    fn record(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
+        if let Some(training) = &call.training {
+            return self.finish_training(call, training);
+        }
+        if call.callback.is_some() && call.attempt == 0 {
+            // It rang at an agent only, and nobody was called.
+            let fields = [
+                ("disposition", Value::from(ending.0.as_str())),
+                ("cdr", Value::Absent),
+                ("talk_ms", Value::from(0u64)),
+            ];
+            return self.event("call.ended", call.id, fields);
+        }
+        let mut cdr = CdrRow::from_call(CdrId(self.mint_id()), call, self.state.meta.now, ending);
+        if matches!(cdr.disposition, Disposition::Rejected | Disposition::Failed) {
+            cdr.line = self.access_code_length(call).unwrap_or(0);
+        }
+        if self.has_level(3)
+            && call.task.is_none()
+            && cdr.is_unanswered_originate()
+            && let Some(length) = self.access_code_length(call)
+        {
+            (cdr.line, cdr.is_undialled_outbound) = (length, true);
+        }
+        let talked = self.count_talk(call, Talk::for_call(call, self.state.meta.now).talk_ms);
+        let surveyed = self.count_survey(call);
+        cdr.counted.extend(talked.into_iter().chain(surveyed));
+        self.track_abandoned(call, &cdr);
+        cdr.client = self.client_in_queue(call, None);
+        if self.has_level(2) {
+            self.count_for_canaries(&mut cdr);
+            self.attribute_call(call, &mut cdr);
+        }
+        self.store_cdr(cdr);
+        let recording = self.attributed_recording(call, Some(self.state.meta.now));
+        self.state.batch.recordings.extend(recording);
+    }
+
+    /// Stores a complete CDR, with its event.
+    pub(crate) fn store_cdr(&mut self, cdr: CdrRow) {
+        let fields = [
+            ("disposition", Value::from(cdr.disposition.as_str())),
+            ("cdr", cdr.id.to_string().into()),
+            ("talk_ms", cdr.talk_ms.into()),
+        ];
+        self.event("call.ended", cdr.call, fields);
+        self.count_outcome(&cdr, &[]);
+        self.state
+            .batch
+            .reviews
+            .finished
+            .insert(strowger_model::quality::Contact::Call(cdr.call));
+        self.state.batch.cdrs.push(cdr);
+    }
+
+    /// The length of the dialled number's trunk access code; `None` unless the number is external.
+    fn access_code_length(&self, call: &CallRow) -> Option<usize> {
+        let site = self.site(&call.tenant)?;
+        let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
+        match route(site, is_open, &call.from, &call.to) {
+            Destination::Trunk { number, .. } | Destination::Emergency { number } => {
+                let line = call.to.strip_suffix(number.as_str());
+                Some(line.map_or(0, str::len))
+            }
+            Destination::Extension(_)
+            | Destination::Queue { .. }
+            | Destination::Code(..)
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Closed(_)
+            | Destination::Refused(_) => None,
+        }
+    }
+
+    /// Ends a call at once: queue left, agent freed, record written, row gone.
+    pub(crate) fn close_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        self.record_fax_end(id, ending);
+        let now = self.state.meta.now;
+        self.dequeue_call(id, ending.0);
+        self.stop_mailbox_recording(id);
+        let Some(mut call) = self.state.calls.get(&id).cloned() else {
+            return;
+        };
+        if call.answered_at.is_some() {
+            call.talk_ended_at.get_or_insert(now);
+        }
+        // A record already decided stays: a node that dies while legs are being cleared
+        // changes nothing about how the call ended.
+        let ending = call.ending.unwrap_or(ending);
+        let cut_off = call.legs.iter().filter(|leg| leg.is_live());
+        let cut_off: Vec<LegId> = cut_off.map(|leg| leg.id).collect();
+        for leg in &mut call.legs {
+            if leg.is_live() {
+                leg.seen = ObservedLegState::Ended;
+                (leg.held, leg.held_here) = (false, false);
+                leg.cause.get_or_insert(ending.1);
+                leg.ended_at = Some(now);
+            }
+        }
+        call.update_hold_time(now);
+        self.state.calls.insert(call.clone());
+        self.prune_monitors(id);
+        for leg in &call.legs {
+            // A leg that has joined another call is looked after there.
+            if self.joined_call(leg.id).is_some_and(|other| other != id) {
+                continue;
+            }
+            self.state.joined.remove(&leg.id);
+            if let Some(trunk) = State::trunk_of(&call, leg) {
+                self.free_channel(&trunk, leg.id);
+            }
+            self.close_bill(leg.id, now);
+            self.untrack_outbound_leg(id, leg);
+            if cut_off.contains(&leg.id) {
+                // Its node is lost, or does not tell its end. The talk is over all the same, and may want an outcome.
+                self.finish_extension_leg(id, leg);
+            }
+            self.vacate_leg(id, &leg.role);
+            if let LegRole::Agent(agent) = &leg.role {
+                self.release_agent(&(call.tenant.clone(), agent.clone()), &call);
+            }
+        }
+        self.mark_call_drafts_pending(&call);
+        // The row may say by now that an agent who has signed out gave no outcome.
+        if let Some(row) = self.state.calls.remove(&id) {
+            call.summary = row.summary;
+            if self.has_level(3) {
+                call.counted = row.counted;
+            }
+        }
+        self.state.moved.remove(&id);
+        if call.emergency.is_some() && call.from.extension.is_none() && self.has_level(2) {
+            self.state.meta.relayed_emergency_at = Some(now);
+        }
+        if self.state.emergencies.remove(&id)
+            && let Some(extension) = call.from.extension.clone()
+        {
+            self.emergency_call_ended((call.tenant.clone(), extension));
+        }
+        let refund = call
+            .auto_dial
+            .as_ref()
+            .and_then(|dial| dial.refund_for(ending.0));
+        self.finish_callback_attempt(id, call.callback, (ending.0, refund));
+        if !call.recorded {
+            self.record(&call, ending);
+        }
+        call.ending = Some(ending);
+        self.state.batch.closed_calls.push(call);
+    }
+
+    /// Takes a call out of its queue and counts how it left; returns the fact counted.
+    pub(crate) fn dequeue_call(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.has_queue_position())?;
+        let visit = call.visit.as_ref()?;
+        let key = (call.tenant.clone(), visit.queue.clone());
+        let waited_until = call.answered_at.unwrap_or(self.state.meta.now);
+        let wait_ms = waited_until.since(visit.entered_at);
+        let is_rescue = visit.is_rescue;
+        let places = self.state.waiting.get_mut(&key)?;
+        places.remove(&visit.order)?;
+        if places.is_empty() {
+            self.state.waiting.remove(&key);
+        }
+        if let Some(line) = self.state.lines.get_mut(&key) {
+            line.remove(visit.priority, visit.since, visit.order);
+            if line.is_empty() {
+                self.state.lines.remove(&key);
+            }
+        }
+        if matches!(how, Disposition::Abandoned | Disposition::NodeLost) {
+            self.save_position(id);
+        }
+        if is_rescue {
+            return None;
+        }
+        let fact = self.count_departure(&key, wait_ms, how);
+        self.count_tier(id, wait_ms, fact);
+        self.attach_fact(id, Some(&key.1), None, fact);
+        Some(fact)
+    }
+
+    /// Supervisors whose phones have all hung up listen no more.
+    pub(crate) fn prune_monitors(&mut self, id: CallId) {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| !call.listeners.is_empty());
+        let Some(call) = call else {
+            return;
+        };
+        let is_here = |at: &Extension| {
+            call.legs.iter().filter(|leg| leg.is_live()).any(|leg| {
+                let role = &leg.role;
+                matches!(role, LegRole::Supervisor(own) | LegRole::Extension(own) if own == at)
+            })
+        };
+        let gone = call.listeners.iter().filter(|one| !is_here(&one.at));
+        let gone: Vec<CallMonitor> = gone.cloned().collect();
+        for one in gone {
+            self.end_monitoring(id, &one, None);
+        }
+    }
+
+    /// A supervisor hears a call no more, or goes on in another one. The audit trail says since when that was, and
+    /// who could be heard.
+    pub(crate) fn end_monitoring(&mut self, id: CallId, one: &CallMonitor, other: Option<CallId>) {
+        let at = &one.at;
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.listeners.retain(|listener| listener.at != *at);
+        }
+        let fields = [("at", Value::from(at.as_str()))];
+        self.event("call.listening_ended", id, fields);
+        if one.by.is_empty() {
+            return;
+        }
+        let mut on = match one.since {
+            Some(since) => format!("{id} at {at} since {since}"),
+            None => format!("{id} at {at}, not answered"),
+        };
+        if let Some(other) = other {
+            on += &format!(", goes on in {other}");
+        }
+        // Last, because a long text is cut.
+        if !one.heard.is_empty() {
+            let heard: Vec<&str> = one.heard.iter().map(String::as_str).collect();
+            on += &format!(", with {}", heard.join(" and "));
+        }
+        let row = AuditRow {
+            at: self.state.meta.now,
+            by: one.by.clone(),
+            token: one.token,
+            what: String::from("call listen ended"),
+            on: truncate_for_audit(on),
+            refused: None,
+            reason: None,
+        };
+        let key = self.mint_id();
+        self.state.batch.audits.push((key, row));
+    }
+
+    /// The caller leaves the queue as answered, and the agent has one more call. Does nothing for
+    /// a call that has left its queue already.
+    pub(crate) fn commit_queue_answer(&mut self, id: CallId) {
+        let agent = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.has_queue_position());
+        let Some(agent) = agent.and_then(|call| call.agent.clone()) else {
+            return;
+        };
+        self.count_wait_estimate_error(id);
+        let counted = self.dequeue_call(id, Disposition::Answered);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.announcement = None;
+        if let Some(visit) = &mut call.visit {
+            visit.passed_over.clear();
+        }
+        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        // It was noted for the queue alone as the caller left that.
+        let noted = call.counted.last_mut();
+        if let Some(noted) = noted.filter(|noted| counted == Some(noted.fact)) {
+            noted.agent = Some(agent.clone());
+        }
+        let key = (call.tenant.clone(), agent);
+        if call.visit.as_ref().is_some_and(|visit| visit.is_rescue) {
+            return self.count_received(id, &key);
+        }
+        if let Some(fact) = counted {
+            self.count_agent(&key, fact);
+        }
+        if let Some(queue) = &queue {
+            self.count_member_call(&key, queue);
+        }
+        let answered = queue.map(|queue| QueueContact {
+            call: id,
+            queue,
+            agent: Some(key.1.clone()),
+        });
+        self.state.batch.contacts.extend(answered);
+        if let Some(row) = self.state.agents.get_mut(&key) {
+            row.calls += 1;
+            row.missed = 0;
+        }
+    }
+}

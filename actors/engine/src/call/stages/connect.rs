@@ -1,0 +1,74 @@
+//! A party has answered, and two begin to talk.
+
+use strowger_model::call::stage::{Consulting, Stage};
+use strowger_model::call::{CallRow, Cause, DesiredLegState};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::operations::event::Value;
+
+use crate::Engine;
+
+impl Engine {
+    /// Lets the caller talk with the party on this leg; other phones stop ringing.
+    pub(crate) fn bridge(&mut self, id: CallId, far: LegId) {
+        let now = self.state.meta.now;
+        self.transfer_succeeded(id);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::bridged(far);
+        let rule = call.leg(far).and_then(|leg| leg.record);
+        call.recording.inherited = call.recording.inherited.max(rule);
+        call.answered_at.get_or_insert(now);
+        let near = call.caller().map(|leg| leg.id);
+        for leg in &mut call.legs {
+            if Some(leg.id) == near || leg.id == far {
+                leg.want = DesiredLegState::Answer;
+            } else if leg.is_live() && leg.want != DesiredLegState::Answer && !leg.is_monitor() {
+                leg.want = DesiredLegState::End(Cause::ELSEWHERE);
+            }
+        }
+        self.assign_transferred_call(id, far);
+        let call = self.state.calls.get(&id);
+        let agent = call.and_then(|call| call.agent.as_ref().map(ToString::to_string));
+        self.event(
+            "call.bridged",
+            id,
+            [("leg", far.to_string().into()), ("agent", agent.into())],
+        );
+    }
+
+    /// Somebody has answered for whom phones rang. The party that asks talks there first, if there is
+    /// one; otherwise the party that was passed on does.
+    pub(crate) fn connect_answered_leg(&mut self, id: CallId, leg: LegId) {
+        let now = self.state.meta.now;
+        let rule = self.state.calls.get(&id).and_then(|call| {
+            self.site(&call.tenant)?
+                .ring_groups
+                .get(&call.ring_group()?.name)?
+                .record
+        });
+        self.add_leg_record_rule(id, leg, rule);
+        let asks = self.state.calls.get(&id).and_then(CallRow::consulting_leg);
+        let Some(asks) = asks else {
+            return self.bridge(id, leg);
+        };
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Consulting(Consulting {
+            asks,
+            asked: Some(leg),
+            until: now,
+        });
+        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
+            if one.id == leg {
+                one.want = DesiredLegState::Answer;
+            } else if one.want != DesiredLegState::Answer && !one.is_monitor() {
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+            }
+        }
+        call.update_hold_time(now);
+        let fields = [("leg", Value::from(leg.to_string()))];
+        self.event("call.consulted", id, fields);
+    }
+}

@@ -1,0 +1,135 @@
+//! Treatment of a caller whose other party has stopped responding, on hold or in conversation.
+
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::speech::{Announcement, CallFailure};
+use strowger_model::limits;
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_model::pbx::transfer::Transfer;
+
+use super::playback::ANSWERED;
+use crate::Engine;
+
+impl Engine {
+    /// After a failed leg recovery, an agent's customer goes to the head of the queue, and an extension's caller follows
+    /// its no-answer forwarding. `None` if neither applies.
+    pub(super) fn rescue_peer(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+        let has_failed = lost.recovery_until.is_some()
+            && lost.cause == Some(Cause::SILENCE)
+            && lost.want == DesiredLegState::Answer;
+        let call = self.state.calls.get(&id);
+        let call =
+            call.filter(|call| has_failed && call.transfers.len() < limits::TRANSFERS_PER_CALL)?;
+        let peer = call
+            .peers(lost.id)
+            .find(|peer| peer.is_live() && !matches!(peer.role, LegRole::Agent(_)))?;
+        let (site, tenant, now) = (
+            self.site(&call.tenant)?,
+            call.tenant.clone(),
+            self.state.meta.now,
+        );
+        let queue = call.attribution().queue();
+        let queue =
+            queue.filter(|queue| call.is_acd_customer(peer) && site.queues.contains_key(*queue));
+        let peer = peer.id;
+        let agent = self.agent_of_leg(call, lost);
+        // The agent may have been lost first, while consulting this party.
+        let lost_agent = call
+            .legs
+            .iter()
+            .filter(|leg| leg.recovery_until.is_some())
+            .find_map(|leg| self.agent_of_leg(call, leg));
+        if let Some((agent, queue)) = agent.or(lost_agent).zip(queue.cloned()) {
+            self.take_peer_from(
+                id,
+                peer,
+                Transfer::new(lost.id, agent.to_string(), format!("queue:{queue}"), now),
+            );
+            self.event("call.requeued", id, [("agent", agent.as_str().into())]);
+            self.enter_queue_head(id, queue);
+            self.phone_failed(&(tenant, agent), Cause::SILENCE);
+            return Some(());
+        }
+        let LegRole::Extension(extension) = &lost.role else {
+            return None;
+        };
+        let key = (tenant, extension.clone());
+        let target = self
+            .state
+            .forwarding
+            .get(&key)?
+            .target_for(ForwardWhen::NoAnswer)?
+            .to_owned();
+        self.take_peer_from(
+            id,
+            peer,
+            Transfer::new(lost.id, extension.to_string(), target, now),
+        );
+        self.restart_ring_timeout(id);
+        if !self.try_forward(id, &key, ForwardWhen::NoAnswer, None) {
+            self.announce_failure(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+        Some(())
+    }
+
+    /// Closes the talk time with this transfer, and makes `peer` the party that is routed.
+    fn take_peer_from(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.move_leg_first(peer);
+            call.transfers.push(transfer);
+        }
+        self.release_transferor(id);
+    }
+
+    /// Gives the caller the lost party's voicemail, or an announcement. `None` if the call is to be cleared instead.
+    pub(super) fn treat_party_loss(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+        let is_lost = lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;
+        if !(is_lost && self.has_level(3)) {
+            return None;
+        }
+        let call = self.state.calls.get_mut(&id)?;
+        let peer = call.peers(lost.id).next()?;
+        if peer.role == LegRole::Caller {
+            // A caller whose own transfer failed is no longer the first leg.
+            let peer = peer.id;
+            call.move_leg_first(peer);
+            call.stage = Stage::bridged(lost.id);
+        }
+        let needs_treatment = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(CallRow::needs_failure_treatment);
+        if !(needs_treatment && self.can_enter_ivr(id)) {
+            return None;
+        }
+        if self.divert_to_lost_mailbox(id, lost).is_none() {
+            self.play_failure(id, Announcement::CallFailed(CallFailure::Other), ANSWERED)?;
+        }
+        let now = self.state.meta.now;
+        self.state.calls.get_mut(&id)?.update_hold_time(now);
+        Some(())
+    }
+
+    /// The diversion is recorded as a transfer, which closes the talk time.
+    fn divert_to_lost_mailbox(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
+        let call = self.state.calls.get(&id)?;
+        let owner = self.party_at(call, lost).extension?;
+        let is_own = self.served_party(call).extension.as_ref() == Some(&owner);
+        let transfer = Transfer::new(
+            lost.id,
+            owner.to_string(),
+            format!("mailbox:{owner}"),
+            self.state.meta.now,
+        );
+        let key = (call.tenant.clone(), owner);
+        if is_own || call.transfers.len() >= limits::TRANSFERS_PER_CALL || !self.has_mailbox(&key) {
+            return None;
+        }
+        self.state.calls.get_mut(&id)?.transfers.push(transfer);
+        self.release_transferor(id);
+        self.reach_mailbox(id, &key, ForwardWhen::Unreachable)
+            .then_some(())
+    }
+}

@@ -1,0 +1,129 @@
+//! Phones of the dialled party ring: those of an extension, or a number beyond a trunk.
+//!
+//! An attempt that fails is followed by the next one: another destination of the trunk, or the
+//! place to which the extension or its phone forwards the call. The call ends when no phone is
+//! left.
+
+use strowger_model::call::stage::Ringing;
+use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole, LegRow};
+use strowger_model::ids::{CallId, LegId};
+
+use super::{StageHandler, unanswered_ending};
+use crate::Engine;
+
+impl StageHandler for Ringing {
+    fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => {
+                if engine.connect_originator(call, leg.id).is_none() {
+                    engine.connect_answered_leg(call, leg.id);
+                }
+            }
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        engine.transferor_left(call, leg.id);
+        if matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)) {
+            engine.attempt_failed(call, leg);
+        }
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        engine.follow_me_due(call);
+        if engine.forward_unanswered(call) || self.until > engine.state.meta.now {
+            return;
+        }
+        if !engine.advance_ring_group(call) {
+            engine.end_or_recall(call, (Disposition::NoAnswer, Cause::NO_ANSWER));
+        }
+    }
+
+    fn on_no_response(&self, engine: &mut Engine, call: CallId, leg: LegId) {
+        engine.attempt_timed_out(call, leg);
+    }
+}
+
+impl Engine {
+    /// Dials a call that has waited for `cps_out`, or lets it wait for the next slot.
+    pub(crate) fn dial_paced(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot())
+        else {
+            return;
+        };
+        // A waiting call does not count for `calls_out`.
+        let station = call
+            .from
+            .extension
+            .clone()
+            .map(|extension| (call.tenant.clone(), extension));
+        if self.comes_too_late(call) {
+            self.fail_call(id, (Disposition::Rejected, Cause::CLOSED));
+        } else if station.is_some_and(|station| !self.is_below_outbound_limit(&station)) {
+            self.fail_call(id, (Disposition::Rejected, Cause::CALLS_OUT));
+        } else if self.dial_out(id, None).is_err() {
+            self.fail_call(id, (Disposition::Failed, Cause::CONGESTION));
+        }
+    }
+
+    /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
+    pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
+        // An external leg has failed over already.
+        let is_trunk = leg.is_outside_party();
+        if is_trunk && self.state.emergencies.contains(&id) {
+            // `rules::emergency` dials the next trunk for the calls that are noted here.
+            self.state.undialled.insert(id);
+            return;
+        }
+        let may_fail_over = leg.cause.is_some_and(Self::is_failover_cause);
+        let again = is_trunk && leg.want == DesiredLegState::Alert && may_fail_over;
+        let again = again && self.dial_out(id, leg.forwarded.clone()).is_ok();
+        if !again && !self.follow_forward(id) && !self.forward_rejected(id, leg) {
+            self.callee_legs_failed(id);
+        }
+    }
+
+    /// A destination has not responded in time: the next one is tried, and this attempt is cancelled. If there
+    /// is no next one, the call goes on waiting for this one.
+    pub(crate) fn attempt_timed_out(&mut self, id: CallId, leg: LegId) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let waiting = call.leg(leg).filter(|row| {
+            matches!(row.transport_role(), LegRole::Trunk(..))
+                && row.seen == strowger_model::call::ObservedLegState::Fresh
+                && row.want == DesiredLegState::Alert
+        });
+        let Some(waiting) = waiting.cloned() else {
+            return;
+        };
+        if self.state.emergencies.contains(&id) {
+            // The first answer gets the call, so an attempt that might still ring is not cancelled.
+            return self.dial_emergency(id);
+        }
+
+        // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
+        self.mark_ending(id, leg, Cause::from_status(408));
+        let has_next = self.dial_next_trunk(id, &waiting);
+        if let Some(row) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg))
+        {
+            row.want = DesiredLegState::Alert;
+        }
+        if has_next {
+            self.update_trunk_health(id, leg, Some(Cause::SILENCE));
+            self.mark_ending(id, leg, Cause::from_status(408));
+        }
+    }
+}

@@ -1,0 +1,955 @@
+//! A call is led to where it can be answered: by the number that was dialled, by a menu or flow, by the forward of
+//! an extension, by a ring group that nobody answers, or by a rule of a queue.
+//!
+//! Each of these may send the call on to any other, so they stand in one file. Its functions return how the call ends
+//! if there is no way.
+//!
+//! Invariants: no caller is sent round in circles, because each way counts its steps and ends at a limit. A caller who
+//! leaves a queue by rule or key leaves it once, counted as overflowed, with the cause in the call. No setting makes a
+//! call fail that phones could take: a forward that leads nowhere now is passed over, and the phones ring. They also
+//! ring when an emergency service may call back.
+
+use strowger_model::call::data::{Variables, failed_verification};
+use strowger_model::call::stage::{AwaitingAck, Ivr, Stage};
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ExitCause, ForwardInfo, ForwardReason, LegRole,
+    LegTarget, ObservedLegState, QueueEntry, QueueExit,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{
+    BlobId, CallId, Extension, GroupName, HoursName, MailboxName, QueueName, TenantKey,
+};
+use strowger_model::ivr::flow::{IvrAction, ScriptRun};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_model::pbx::ring_group::GroupRing;
+use strowger_model::site::{GroupMember, RingOrder, Script, Target};
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
+use strowger_state::call::parties::lookup_number;
+use strowger_state::statistics::QueueContact;
+
+use crate::Engine;
+
+/// How a call enters a queue.
+struct Entry {
+    greeting: Option<BlobId>,
+    music: Option<BlobId>,
+    /// A place taken up again, and since when the wait counts there.
+    place: Option<(u64, TimeMs)>,
+    /// See [`QueueEntry::is_rescue`].
+    is_rescue: bool,
+}
+
+impl Engine {
+    /// Takes a new call where its number leads. Returns how it ends if it cannot go there.
+    pub(crate) fn route_call(
+        &mut self,
+        id: CallId,
+        destination: Destination,
+        called: Option<E164>,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        match destination {
+            Destination::Emergency { number } => {
+                self.begin_emergency(id, number);
+                None
+            }
+            Destination::Refused(cause) => Some((Disposition::Rejected, cause)),
+            Destination::Extension(number) => {
+                let key = (tenant, number);
+                let mut targets = self.extension_targets(&key);
+                let calls_itself = self.exclude_calling_phone(id, &key.1, &mut targets);
+                if !calls_itself {
+                    self.route_to_extension(id, &key.1, None)
+                } else if targets.is_empty() {
+                    Some((Disposition::Busy, Cause::BUSY))
+                } else {
+                    self.ring(id, &LegRole::Extension(key.1), targets)
+                }
+            }
+            Destination::Trunk { to, .. } => {
+                self.set_external_target(id, to);
+                self.ring_trunk(id, called, None)
+            }
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => {
+                self.arrive_in_queue(id, queue, greeting, music);
+                None
+            }
+            Destination::Group(group) => self.ring_group(id, group, None),
+            Destination::Script(script) => self.enter_ivr(id, script),
+            Destination::Code(FeatureCode::PickUp(of), extension) => {
+                self.pick_up(id, &(tenant, extension), of.as_ref())
+            }
+            Destination::Code(FeatureCode::Intercom(to), by) => {
+                self.start_intercom(id, &(tenant, by), to)
+            }
+            Destination::Code(FeatureCode::Page(number), by) => {
+                self.start_page(id, &(tenant, by), &number)
+            }
+            Destination::Code(FeatureCode::Messages(of), extension) => {
+                self.start_voicemail_retrieval(id, &(tenant, extension), of);
+                None
+            }
+            Destination::Code(FeatureCode::NextTask, extension) => {
+                // Tasks are rows on disk, which are written by the end of the command.
+                self.state.batch.tasks.asks.push((id, (tenant, extension)));
+                None
+            }
+            Destination::Parking(place) => self.retrieve_parked(id, &place),
+            Destination::Room(room) => {
+                let by = self.state.calls.get(&id)?.from.extension.clone();
+                self.route_to_room(id, room, by.as_ref())
+            }
+            Destination::Code(FeatureCode::NightMode(hours), extension) => {
+                self.toggle_night_mode(id, &(tenant, extension), &hours);
+                None
+            }
+            Destination::Code(FeatureCode::EchoTest, extension) => {
+                self.start_echo_test(id, &(tenant, extension));
+                None
+            }
+            Destination::Code(FeatureCode::SignIn, extension) => {
+                self.handle_sign_in_code(id, &(tenant, extension));
+                None
+            }
+            Destination::Code(code, extension) => {
+                self.run_feature_code(id, code, &(tenant, extension));
+                None
+            }
+            Destination::Closed(language) => {
+                self.announce_closed(id, language);
+                None
+            }
+        }
+    }
+
+    /// Handles the ending that routing returned. A caller who chose the target in a menu returns there; any other
+    /// call ends, after an announcement if it was answered.
+    pub(crate) fn fail_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        if ending.0 == Disposition::Answered {
+            // The site hangs up on purpose.
+            return self.clear_call(id, ending);
+        }
+        if let Some((menu, before)) = self.prepare_menu_return(id)
+            && self.enter_ivr(id, menu).is_none()
+        {
+            self.explain_menu_return(id, before, ending);
+        } else {
+            self.announce_failure(id, ending);
+        }
+    }
+
+    /// A call has just entered a queue: notes the estimated wait, and sends the caller on when the
+    /// queue takes nobody.
+    fn settle_in(&mut self, id: CallId) {
+        let Some((queue, place)) = self.queue_and_position(id) else {
+            return;
+        };
+        let visit = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.visit.as_ref());
+        let is_rescue = visit.is_some_and(|visit| visit.is_rescue);
+        let expected_ms = visit
+            .filter(|_| !is_rescue)
+            .and_then(|visit| self.estimated_wait_ms(&queue, visit.order, place));
+        let Some(treatment) = self.queue_treatment(&queue).cloned() else {
+            return;
+        };
+        if let Some(visit) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.visit.as_mut())
+        {
+            visit.expected_ms = expected_ms;
+            visit.advert = treatment.advert.map(|(_, blob)| blob);
+        }
+        let waiting = self
+            .state
+            .waiting
+            .get(&queue)
+            .map_or(0, std::collections::BTreeMap::len);
+        let waiting = u64::try_from(waiting).unwrap_or(u64::MAX);
+        let has_room = self.has_guest_capacity(id, &queue);
+        match treatment.max_length {
+            _ if is_rescue => {}
+            Some((most, target)) if !has_room || waiting > u64::from(most) => {
+                return self.overflow_call(id, &target, ExitCause::Full);
+            }
+            None if !has_room => {
+                return self.fail_call(id, (Disposition::Rejected, Cause::CONGESTION));
+            }
+            Some(_) | None => {}
+        }
+        if let Some(target) = treatment.unstaffed
+            && self.staffed_agents(&queue) == Some(0)
+        {
+            return self.overflow_call(id, &target, ExitCause::Unstaffed);
+        }
+        if let Some((most_ms, _)) = treatment.max_wait {
+            self.state
+                .set_deadline(self.state.meta.now.plus(most_ms), Deadline::Wait(id));
+        }
+    }
+
+    /// Sends a waiting caller on; the caller leaves the queue as overflowed.
+    pub(crate) fn overflow_call(&mut self, id: CallId, target: &Target, why: ExitCause) {
+        let now = self.state.meta.now;
+        let Some((queue, _)) = self.queue_and_position(id) else {
+            return;
+        };
+        self.cancel_offers(id);
+        self.dequeue_call(id, Disposition::Overflowed);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let entered_at = call.visit.as_ref().map_or(now, |visit| visit.entered_at);
+        call.exits.push(QueueExit {
+            queue: queue.1.clone(),
+            cause: why,
+            at: now,
+            waited_ms: now.since(entered_at),
+        });
+        if call.exits.len() > limits::EXITS_KEPT {
+            call.exits.remove(0);
+        }
+        let rounds = call.consecutive_overflows();
+        let fields = [
+            ("queue", Value::from(queue.1.as_str())),
+            ("cause", why.as_str().into()),
+            ("to", target.to_string().into()),
+        ];
+        self.event("call.overflowed", id, fields);
+        if rounds > limits::EXITS_PER_CALL {
+            return self.fail_call(id, (Disposition::Overflowed, Cause::CONGESTION));
+        }
+        if let Target::Queue(name) = target {
+            // The turn there is that of the arrival.
+            return self.enter_other_queue(id, name.clone());
+        }
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.visit = None;
+        }
+        if let Some((_, cause)) = self.route_to_target(id, target) {
+            self.fail_call(id, (Disposition::Overflowed, cause));
+        }
+    }
+
+    /// Takes a call where it was forwarded. False if it cannot go there, which is noted and changes nothing else.
+    pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
+        let before = self.state.batch.events.len();
+        if !self.go_on(id, forwarded) {
+            self.record_failed_forward(id, forwarded);
+            return false;
+        }
+        let fields = [
+            ("by", Value::from(forwarded.by.as_str())),
+            ("to", forwarded.to.as_str().into()),
+            ("why", forwarded.why.as_str().into()),
+        ];
+        self.event("call.forwarded", id, fields);
+        // This step is told before those that follow from it.
+        if let Some(own) = self.state.batch.events.get_mut(before..) {
+            own.rotate_right(1);
+        }
+        true
+    }
+
+    fn go_on(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
+        if forwarded.earlier.len() >= limits::FORWARD_STEPS {
+            return false;
+        }
+        let Some(tenant) = self.state.calls.get(&id).map(|call| call.tenant.clone()) else {
+            return false;
+        };
+        match self.route_forward(id, &forwarded.by, &forwarded.to) {
+            to if self.exceeds_delegation(id, forwarded, &to) => false,
+            Destination::Extension(extension) => {
+                let is_circle = self.is_forwarding_loop(id, &extension, forwarded);
+                !is_circle
+                    && self
+                        .route_to_extension(id, &extension, Some(forwarded))
+                        .is_none()
+            }
+            Destination::Trunk { to, .. } => {
+                let payer = (tenant, forwarded.by.clone());
+                let forwarded = ForwardInfo {
+                    to,
+                    ..forwarded.clone()
+                };
+                let goes = self.admit_outbound_call(&payer, None)
+                    && self.dial_out(id, Some(forwarded)).is_ok();
+                if goes {
+                    self.restart_ring_timeout(id);
+                }
+                goes
+            }
+            // That queue has sent the caller here within this command.
+            Destination::Queue { queue, .. } if self.has_just_left_queue(id, &queue) => false,
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => self
+                .send_to_queue(id, queue, (greeting, music), Some(forwarded))
+                .is_none(),
+            Destination::Group(group) => {
+                let call = self.state.calls.get(&id);
+                let before = call.map(|call| (call.stage.clone(), call.outside.clone()));
+                let goes = self.ring_group(id, group, Some(forwarded)).is_none();
+                if !goes && let Some((call, before)) = self.state.calls.get_mut(&id).zip(before) {
+                    (call.stage, call.outside) = before;
+                }
+                goes
+            }
+            Destination::Closed(language) => {
+                self.cancel_ringing_legs(id);
+                self.transfer_succeeded(id);
+                self.announce_closed(id, language);
+                true
+            }
+            Destination::Script(_) if !self.can_enter_ivr(id) => false,
+            Destination::Script(script) => {
+                self.cancel_ringing_legs(id);
+                self.route_to_ivr(id, script).is_none()
+            }
+            // A call is parked, or taken to a conference room, by a person and not by a phone that
+            // nobody answers.
+            Destination::Emergency { .. }
+            | Destination::Code(..)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Refused(_) => false,
+        }
+    }
+
+    /// Sends a caller for whom phones rang into a queue. Returns how the call ends if that is not
+    /// possible.
+    fn send_to_queue(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        (greeting, music): (Option<BlobId>, Option<BlobId>),
+        forwarded: Option<&ForwardInfo>,
+    ) -> Option<(Disposition, Cause)> {
+        let first = self.state.calls.get(&id).and_then(CallRow::caller);
+        if first.is_some_and(|first| matches!(first.role, LegRole::Agent(_))) {
+            // An agent cannot wait for an agent.
+            return Some((Disposition::Rejected, Cause::FORBIDDEN));
+        }
+        if self.exceeds_queued_call_limit(id) {
+            return Some((Disposition::Rejected, Cause::QUEUED));
+        }
+        self.cancel_ringing_legs(id);
+        self.transfer_succeeded(id);
+        self.arrive_in_queue(id, queue, greeting, music);
+        self.exclude_transferor(id);
+        let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
+        if let Some(call) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .filter(|_| !forwarders.is_empty())
+        {
+            call.set_forwarders(forwarders.into_iter().map(|one| one.by).collect());
+        }
+        None
+    }
+
+    /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
+    pub(crate) fn reach_mailbox(
+        &mut self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+        when: ForwardWhen,
+    ) -> bool {
+        // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
+        let call = self.state.calls.get(&id);
+        let comes_back = call.is_some_and(|call| self.recalls_before_voicemail(call));
+        let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
+        if !is_meant || comes_back || !self.can_enter_ivr(id) {
+            return false;
+        }
+        self.cancel_ringing_legs(id);
+        let mailbox = Script::Mailbox(MailboxName::from(key.1.as_str()));
+        let is_routed = self.route_to_ivr(id, mailbox).is_none();
+        if is_routed && when == ForwardWhen::Busy {
+            self.play_busy_greeting(id);
+        }
+        is_routed
+    }
+
+    /// Rings the phones of an extension, or goes where it forwards the call. `via` says how the
+    /// call came to this extension, if it was forwarded. Returns how the call ends if there is no
+    /// way.
+    pub(crate) fn route_to_extension(
+        &mut self,
+        id: CallId,
+        extension: &Extension,
+        via: Option<&ForwardInfo>,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        let key = (tenant, extension.clone());
+        let targets = self.extension_targets(&key);
+        let is_help = self.may_be_emergency_callback(id, &key);
+        let is_busy = !is_help && self.is_busy_or_dnd(&key, Some(id));
+        let conditions = [
+            (ForwardWhen::Always, !is_help),
+            (ForwardWhen::Busy, is_busy),
+        ];
+        for (when, _) in conditions.into_iter().filter(|(_, holds)| *holds) {
+            if self.try_forward(id, &key, when, via) {
+                return None;
+            }
+        }
+        if !is_help && !is_busy && self.start_follow_me(id, &key, via).is_some() {
+            return None;
+        }
+        if targets.is_empty() && self.try_forward(id, &key, ForwardWhen::Unreachable, via) {
+            return None;
+        }
+        if is_busy {
+            return Some((Disposition::Busy, Cause::BUSY));
+        }
+        let role = LegRole::Extension(key.1);
+        if via.is_none() {
+            return self.ring(id, &role, targets);
+        }
+        let refused = self.add_legs(id, &role, targets, via);
+        if refused.is_none() {
+            self.restart_ring_timeout(id);
+        }
+        refused
+    }
+
+    /// Takes a call where an extension forwards such calls, or else into its mailbox. False if it has none,
+    /// and forwards nothing.
+    pub(crate) fn try_forward(
+        &mut self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+        when: ForwardWhen,
+        via: Option<&ForwardInfo>,
+    ) -> bool {
+        let row = self.state.forwarding.get(key);
+        let to = row.and_then(|row| row.target_for(when));
+        let forwarded = to.map(|to| ForwardInfo::new(&key.1, to, ForwardReason::Set(when), via));
+        forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded))
+            || self.reach_mailbox(id, key, when)
+    }
+
+    /// Rings a group for a call. Returns how the call ends if there is no way.
+    pub(crate) fn ring_group(
+        &mut self,
+        id: CallId,
+        name: GroupName,
+        forwarded: Option<&ForwardInfo>,
+    ) -> Option<(Disposition, Cause)> {
+        let group = GroupRing {
+            name,
+            rung: 0,
+            groups: 1,
+            forwarded: forwarded.cloned(),
+        };
+        self.ring_members(id, group)
+    }
+
+    /// Rings those members whose turn it is, or leaves the group when no member is left.
+    pub(crate) fn ring_members(
+        &mut self,
+        id: CallId,
+        mut group: GroupRing,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        let site = self.site(&tenant);
+        let spec = site.and_then(|site| site.ring_groups.get(&group.name));
+        let Some(spec) = spec.cloned() else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let mut turn: Vec<(Extension, Vec<LegTarget>)> = Vec::new();
+        let (mut is_full, mut rings_outside) = (false, false);
+        for member in spec.ring_order().into_iter().skip(group.rung) {
+            if is_full {
+                break;
+            }
+            group.rung += 1;
+            let key = match member {
+                GroupMember::Extension(extension) => (tenant.clone(), extension.clone()),
+                GroupMember::Outside(to) => {
+                    rings_outside |= self
+                        .ring_outside_number(id, to, spec.confirm, group.forwarded.as_ref())
+                        .is_some();
+                    is_full = rings_outside && spec.ring == RingOrder::InTurn;
+                    continue;
+                }
+            };
+            if self.can_ring_member(id, &key) {
+                // Beside a phone that may be switched off, the next one rings at the same time.
+                is_full = spec.ring == RingOrder::InTurn && !self.is_unresponsive(&key);
+                let targets = self.extension_targets(&key);
+                turn.push((key.1, targets));
+            }
+        }
+        if turn.is_empty() && !rings_outside {
+            return self.leave_group(id, &group, spec.otherwise.as_ref());
+        }
+        let until = self.state.meta.now.plus(spec.ring_ms);
+        let forwarded = group.forwarded.clone();
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::ringing_group(until, group);
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+        for (member, targets) in turn {
+            self.add_legs(id, &LegRole::Extension(member), targets, forwarded.as_ref());
+        }
+        None
+    }
+
+    /// Takes a call where a group leads that nobody has answered.
+    fn leave_group(
+        &mut self,
+        id: CallId,
+        group: &GroupRing,
+        otherwise: Option<&Target>,
+    ) -> Option<(Disposition, Cause)> {
+        let forwarded = group.forwarded.as_ref();
+        match otherwise {
+            None => Some((Disposition::NoAnswer, Cause::NO_ANSWER)),
+            Some(Target::Group(_)) if group.groups >= limits::RING_GROUPS_PER_CALL => {
+                Some((Disposition::Failed, Cause::CONGESTION))
+            }
+            Some(Target::Group(next)) => {
+                let next = GroupRing {
+                    name: next.clone(),
+                    rung: 0,
+                    groups: group.groups + 1,
+                    forwarded: forwarded.cloned(),
+                };
+                self.ring_members(id, next)
+            }
+            Some(Target::Queue(queue)) => {
+                let tenant = self.state.calls.get(&id)?.tenant.clone();
+                let spec = self.queue_spec(&(tenant, queue.clone()));
+                let music = spec.and_then(|spec| spec.music);
+                let greeting = self.client_greeting(id, queue);
+                self.send_to_queue(id, queue.clone(), (greeting, music), forwarded)
+            }
+            Some(Target::Script(_)) if !self.can_enter_ivr(id) => {
+                Some((Disposition::Rejected, Cause::FORBIDDEN))
+            }
+            Some(Target::Script(script)) => {
+                self.cancel_ringing_legs(id);
+                self.route_to_ivr(id, script.clone())
+            }
+            // The call came from there.
+            Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
+                Some((Disposition::NoAnswer, Cause::NO_ANSWER))
+            }
+            Some(Target::Extension(extension)) => self.ring_non_member(id, |state| {
+                state.route_to_extension(id, extension, forwarded)
+            }),
+            Some(Target::Outside(number)) => self.ring_non_member(id, |state| {
+                state.set_external_target(id, number.clone());
+                let forwarded = forwarded.map(|one| ForwardInfo {
+                    to: number.clone(),
+                    ..one.clone()
+                });
+                state.ring_trunk(id, None, forwarded)
+            }),
+        }
+    }
+
+    /// Sends the first party of a call to a menu, flow or mailbox. If that leads nowhere, the call ends, unless
+    /// the party was just passed on and can come back: then this returns why it should.
+    pub(crate) fn route_to_ivr(
+        &mut self,
+        id: CallId,
+        script: Script,
+    ) -> Option<(Disposition, Cause)> {
+        let ending = self.enter_ivr(id, script)?;
+        let may_return = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(CallRow::is_transferring);
+        if may_return && ending.0 != Disposition::Answered {
+            return Some(ending);
+        }
+        self.fail_call(id, ending);
+        None
+    }
+
+    /// The first party of a call comes to a menu, flow or mailbox. Returns how the call ends if that leads
+    /// nowhere.
+    pub(crate) fn enter_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
+        let call = self.state.calls.get_mut(&id)?;
+        // Phones may ring in vain between two menus, again and again.
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.prune_unanswered_legs();
+        }
+        let (tenant, heard) = (call.tenant.clone(), call.prompts);
+        // An extension may forward its calls to the flow from which they come.
+        let (last, times) = self.state.batch.guided;
+        let times = if last == id { times + 1 } else { 1 };
+        self.state.batch.guided = (id, times);
+        if times > limits::SCRIPTS_AT_ONCE {
+            return Some((Disposition::Failed, Cause::CONGESTION));
+        }
+        if let Script::Fax(line) = script {
+            return self.answer_fax(id, line);
+        }
+        if let Some(mailbox) = script.mailbox() {
+            return self.route_to_mailbox(id, mailbox);
+        }
+        let Some(site) = self.site(&tenant).cloned() else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let call = self.state.calls.get(&id)?;
+        let caller = lookup_number(self.served_party(call))
+            .filter(|_| !failed_verification(&call.data.variables));
+        let station = self.served_party(call).extension;
+        let client = call
+            .client
+            .clone()
+            .or_else(|| site.extensions.get(&station?)?.client.clone())
+            .filter(|_| self.has_level(3));
+        // Earlier input must not count as survey answers.
+        let data = if call.is_in_survey() {
+            Variables::new()
+        } else {
+            call.data.variables.clone()
+        };
+        let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        let (run, next) = ScriptRun::begin(
+            script,
+            (heard, caller, client),
+            data,
+            self.canary_choices(id),
+            &site,
+            &is_open,
+        );
+        self.advance_ivr(id, run, next)
+    }
+
+    /// The next prompt is played, something is looked up, or the caller leaves. Returns how the call ends
+    /// if there is no way.
+    pub(crate) fn advance_ivr(
+        &mut self,
+        id: CallId,
+        run: ScriptRun,
+        next: IvrAction,
+    ) -> Option<(Disposition, Cause)> {
+        let now = self.state.meta.now;
+        self.detect_flow_opt_out(id, &run);
+        let (mut run, next, spoken) = self.sync_record_step(id, run, next);
+        self.attach_flow_data(id, &mut run);
+        self.mark_canaries(id, &mut run);
+        self.mark_response_pending(id);
+        let stays = matches!(
+            next,
+            IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot
+        );
+        if stays {
+            self.transfer_succeeded(id);
+        }
+        let call = self.state.calls.get(&id)?;
+        let site = self.site(&call.tenant);
+        let guided = site.and_then(|site| Ivr::from_run(&run, &next, spoken, site));
+        let is_surveyed = call.is_in_survey();
+        let answers = site
+            .filter(|_| is_surveyed)
+            .map(|site| run.collected_values(site));
+        let call = self.state.calls.get_mut(&id)?;
+        call.prompts = run.prompt;
+        if let Some((survey, answers)) = call.survey.as_mut().zip(answers) {
+            survey.answers = answers;
+            survey.is_over = !stays;
+        }
+        let is_new = call.track_menu_visit(Some(&run.script).filter(|_| stays), now);
+        let is_up = call
+            .caller()
+            .is_some_and(|leg| leg.seen == ObservedLegState::Answered);
+        match (next, guided) {
+            (
+                IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot,
+                Some(guided),
+            ) => {
+                let name = run.script.to_string();
+                // The call may lead to a phone, so it is not answered before there is something to hear.
+                let hears = guided.asks.is_none();
+                call.stage = Stage::Ivr(Box::new(guided));
+                call.open_bot_session();
+                if let Some(first) = call.legs.first_mut().filter(|_| hears) {
+                    first.want = DesiredLegState::Answer;
+                }
+                if is_new {
+                    self.event("call.menu", id, [("menu", Value::from(name))]);
+                }
+                None
+            }
+            (IvrAction::Leaves(target), _) => self.route_to_target(id, &target),
+            (IvrAction::Ends, _) if is_up => self.end_ivr(id, &run),
+            // Nothing was played, so the caller was not answered.
+            (IvrAction::Ends, _) => run.failure.or(Some((Disposition::Rejected, Cause::CLOSED))),
+            (
+                IvrAction::Gone
+                | IvrAction::Hears
+                | IvrAction::LooksUp
+                | IvrAction::Speaks
+                | IvrAction::Bot,
+                _,
+            ) => self.dial_anew(id),
+        }
+    }
+
+    /// The site does not have the menu or flow any more: the caller goes where the dialled number leads
+    /// now. Returns how the call ends if that is nowhere.
+    fn dial_anew(&mut self, id: CallId) -> Option<(Disposition, Cause)> {
+        let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
+        let call = self.state.calls.get(&id)?;
+        let to = call.transfers.last().map_or(&call.to, |last| &last.to);
+        let is_open = |hours: &HoursName| self.is_open(&call.tenant, hours);
+        let site = self.site(&call.tenant)?;
+        let destination = route(site, is_open, &self.served_party(call), to);
+        let goes_on = matches!(
+            destination,
+            Destination::Script(_)
+                | Destination::Queue { .. }
+                | Destination::Extension(_)
+                | Destination::Group(_)
+                | Destination::Closed(_)
+        );
+        if !goes_on {
+            return Some((Disposition::Rejected, Cause::REMOVED));
+        }
+        self.state.calls.get_mut(&id)?.stage = Stage::ringing(until);
+        self.route_call(id, destination, None)
+    }
+
+    /// Takes a caller to a destination that the site names, out of a queue, menu or flow. Returns how
+    /// the call ends if nobody is there.
+    pub(crate) fn route_to_target(
+        &mut self,
+        id: CallId,
+        target: &Target,
+    ) -> Option<(Disposition, Cause)> {
+        let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
+        let call = self.state.calls.get_mut(&id)?;
+        call.stage = Stage::ringing(until);
+        let tenant = call.tenant.clone();
+        let has_waited = call.transfers.is_empty() && !call.exits.is_empty();
+        match target {
+            // The caller keeps the turn, as on the direct way from one queue to another.
+            Target::Queue(queue) if has_waited => {
+                self.enter_other_queue(id, queue.clone());
+                None
+            }
+            Target::Queue(_) if self.exceeds_queued_call_limit(id) => {
+                Some((Disposition::Rejected, Cause::QUEUED))
+            }
+            Target::Queue(queue) => {
+                let spec = self.queue_spec(&(tenant, queue.clone()));
+                let music = spec.and_then(|spec| spec.music);
+                self.transfer_succeeded(id);
+                self.arrive_in_queue(id, queue.clone(), self.client_greeting(id, queue), music);
+                self.exclude_transferor(id);
+                None
+            }
+            Target::Extension(number) => self.route_to_extension(id, number, None),
+            Target::Group(group) => self.ring_group(id, group.clone(), None),
+            Target::Outside(number) => {
+                self.set_external_target(id, number.clone());
+                self.ring_trunk(id, None, None)
+            }
+            Target::Script(script) => self.enter_ivr(id, script.clone()),
+        }
+    }
+
+    /// A caller comes to a queue by its number.
+    pub(crate) fn arrive_in_queue(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        greeting: Option<BlobId>,
+        music: Option<BlobId>,
+    ) {
+        let now = self.state.meta.now;
+        let next = AwaitingAck {
+            queue,
+            greeting,
+            music,
+            forwarded_by: Vec::new(),
+        };
+        if self.outage_before_queue(id, &next) {
+            return;
+        }
+        let lacks_ack = |call: &CallRow| call.lacks_ack(now);
+        if self.state.calls.get(&id).is_some_and(lacks_ack)
+            && let Some(call) = self.state.calls.get_mut(&id)
+        {
+            call.await_ack(next);
+            return self
+                .state
+                .set_deadline(now.plus(limits::ACK_MS), Deadline::Call(id));
+        }
+        let queue = next.queue;
+        let place = self.take_saved_position(id, &queue);
+        let entry = Entry {
+            greeting: self.tier_greeting(id).or(greeting),
+            music,
+            place,
+            is_rescue: false,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    fn enter_queue(&mut self, id: CallId, queue: QueueName, entry: Entry) {
+        let now = self.state.meta.now;
+        // Ids rise with the log. A caller who comes later than the call has a place behind those
+        // who have come meanwhile.
+        let is_new = id.index() == self.state.meta.index;
+        let place = entry.place;
+        let (mut order, mut since) =
+            place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
+        let kept = if entry.is_rescue {
+            self.head_position(id, &queue)
+        } else {
+            self.callback_position(id, &queue)
+        };
+        let put_back = self.guest_priority_penalty(id, &queue);
+        let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
+        let site = tenant.and_then(|tenant| self.site(&tenant));
+        let hold_music = site.and_then(|site| site.hold_music(Some(&queue)));
+        let client = site.and_then(|site| site.client_of_queue(&queue)).cloned();
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let mut priority = call.priority.saturating_sub(put_back);
+        if let Some(kept) = kept {
+            // The caller was to be called back in this queue, and takes the place of the callback.
+            (order, since) = (order.min(kept.0), since.min(kept.1));
+            priority = kept.2;
+        }
+        call.stage = Stage::Waiting;
+        call.hold_music = hold_music;
+        call.client = call.client.take().or(client);
+        call.hindrance = None;
+        call.greeting = entry.greeting;
+        call.visit = Some(QueueEntry {
+            priority,
+            preferred: call.preferred.clone(),
+            music: entry.music,
+            put_back,
+            is_rescue: entry.is_rescue,
+            ..QueueEntry::new(queue.clone(), order, now, since)
+        });
+        if let Some(leg) = call.legs.first_mut() {
+            leg.want = DesiredLegState::Answer;
+        }
+        let key = (call.tenant.clone(), queue);
+        let line = self.state.lines.entry(key.clone()).or_default();
+        line.insert(priority, since, order);
+        self.state
+            .waiting
+            .entry(key.clone())
+            .or_default()
+            .insert(order, id);
+        if !entry.is_rescue {
+            self.start_route_wait(id, &key);
+            self.count_queue(&key.0, &key.1, Fact::Entered);
+            self.attach_fact(id, Some(&key.1), None, Fact::Entered);
+            self.state.batch.contacts.push(QueueContact {
+                call: id,
+                queue: key.1.clone(),
+                agent: None,
+            });
+        }
+        self.state.batch.own_crm.callers.push((id, None));
+        self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
+        self.advance_rule_steps(id);
+        self.arm_guest_media_timer(id);
+        let visit = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.visit.as_ref());
+        if let Some(agent) = visit.and_then(|visit| visit.preferred.clone()) {
+            self.reserve_for_agent(id, &agent);
+        }
+        self.settle_in(id);
+        // A caller who is sent on at once, such as by a full queue, keeps the callback.
+        if self.is_waiting_in(id, &key.1) {
+            self.supersede_callback(id);
+        }
+    }
+
+    /// A caller goes on from one queue to another; the turn there is that of the arrival.
+    pub(crate) fn enter_other_queue(&mut self, id: CallId, queue: QueueName) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let site = self.site(&call.tenant);
+        let Some(music) = site
+            .and_then(|site| site.queues.get(&queue))
+            .map(|spec| spec.music)
+        else {
+            return self.fail_call(id, (Disposition::Overflowed, Cause::UNKNOWN_NUMBER));
+        };
+        let entry = Entry {
+            greeting: call.greeting,
+            music,
+            place: Some((id.0, call.started_at)),
+            is_rescue: false,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    /// Queues a caller who lost an agent in a failover.
+    pub(super) fn enter_queue_head(&mut self, id: CallId, queue: QueueName) {
+        let spec = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
+        let entry = Entry {
+            greeting: None,
+            music: spec.and_then(|spec| spec.music),
+            place: None,
+            is_rescue: true,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+
+    /// A customer called back enters the queue at the place of the callback.
+    pub(crate) fn enter_queue_at(
+        &mut self,
+        id: CallId,
+        queue: QueueName,
+        music: Option<BlobId>,
+        place: (u64, TimeMs),
+    ) {
+        let entry = Entry {
+            greeting: None,
+            music,
+            place: Some(place),
+            is_rescue: false,
+        };
+        self.enter_queue(id, queue, entry);
+    }
+}
+
+/// True if this extension has forwarded the call.
+pub(crate) fn is_forwarder(forwarded: Option<&ForwardInfo>, extension: &Extension) -> bool {
+    let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
+    forwarders.iter().any(|one| one.by == *extension)
+}

@@ -1,0 +1,3 @@
+//! The rules of clients.
+
+mod retention;

@@ -1,0 +1,376 @@
+//! Steps of the date. Timers and durations move with a step, so that they keep measuring elapsed time. Appointments,
+//! business hours and history keep their dates.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::cluster::clock::{JUMP_MS_MAX, RedateSweep};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::Case;
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::limits;
+use strowger_model::operations::progress::ClusterJob;
+use strowger_model::outbound::task::Task;
+use strowger_model::ports::time::{ClockStep, OUTAGE_MS_MAX, StepCause};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::security::spending::MINUTE_MS;
+use strowger_model::time::{TimeMs, TimeShift};
+use strowger_state::Wake;
+use strowger_state::operations::PruneCursors;
+
+use crate::Engine;
+
+/// Downtime up to this long counts towards timers and call durations. A call that outlasts more has met a wrong clock.
+const CALL_OUTAGE_MS_MAX: u64 = 15 * MINUTE_MS;
+
+/// What a deadline's time means.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Timescale {
+    /// A timer of calls, agents or phones.
+    Live,
+    /// A timer of a row that outlasts an outage, and keeps its dates through it.
+    Lasting,
+    /// A date.
+    Calendar,
+}
+
+impl Engine {
+    /// Advances the date to an entry's stamp. Retention makes up for downtime at the rate of running time.
+    pub(crate) fn advance_clock(&mut self, stamp_ms: u64) {
+        let before = self.state.meta.now;
+        self.state.meta.now = before.max(self.state.meta.clock.date_of(stamp_ms));
+        let lag_ms = &mut self.state.meta.clock.lag_ms;
+        *lag_ms = lag_ms.saturating_sub(self.state.meta.now.since(before));
+    }
+
+    pub(crate) fn step_clock(&mut self, rows: &mut dyn Rows, step: ClockStep) -> Reply {
+        let (from, to) = (self.state.meta.now, TimeMs(step.date_ms));
+        let by_ms = to.0.cast_signed().saturating_sub(from.0.cast_signed());
+        let (size, is_first) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
+        let is_long = size > OUTAGE_MS_MAX;
+        self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
+        self.state.meta.now = to;
+        self.state.batch.wakes.push(Wake::Deadline);
+        let mut shift = TimeShift {
+            by_ms,
+            after: TimeMs(0),
+        };
+        let is_downtime = to > from
+            && match step.cause {
+                StepCause::Start => true,
+                StepCause::LateMajority => is_long,
+                StepCause::Jump => false,
+            };
+        if to < from {
+            let first_id = self.mint_id();
+            let undone = self.state.meta.clock.step_back(to, size, first_id);
+            // Instants from before a far too late date were right.
+            shift.after = if is_long { to } else { TimeMs(0) };
+            self.shift_lasting(rows, shift);
+            self.rewind_cursors();
+            // An older release's forward step left no trace, so the first step may be undoing one.
+            if size > JUMP_MS_MAX && (is_first || undone > size / 2) {
+                self.rewind_schedules(size);
+            }
+        } else {
+            let regained = self.state.meta.clock.step_forward(from, size, step.cause);
+            if step.cause == StepCause::Start && size <= CALL_OUTAGE_MS_MAX {
+                self.exclude_downtime(from);
+                return Reply::Done;
+            }
+            if !is_downtime || regained > OUTAGE_MS_MAX {
+                self.shift_lasting(rows, shift);
+            }
+        }
+        self.shift_agents(shift, is_downtime);
+        self.shift_live(shift);
+        self.reindex_times();
+        self.recheck_all_hours();
+        self.state.batch.wakes.push(Wake::All);
+        let fields = [
+            ("before", from.rfc3339().into()),
+            ("after", to.rfc3339().into()),
+        ];
+        self.event("cluster.clock_stepped", "", fields);
+        Reply::Done
+    }
+
+    /// An operator vouches for the date, which was `seen` when the request was checked.
+    pub(crate) fn confirm_date(&mut self, seen: TimeMs) -> Reply {
+        if self.state.meta.now.distance(seen) > MINUTE_MS {
+            return Reply::Refused(Rejection::Stale);
+        }
+        (
+            self.state.meta.clock.lag_ms,
+            self.state.meta.clock.unconfirmed_ms,
+        ) = (0, 0);
+        // Each sweep schedules the next, so the pending one is moved.
+        let pending = self
+            .state
+            .deadlines
+            .iter()
+            .find(|(_, deadline)| *deadline == Deadline::Events);
+        if let Some(due) = pending.map(|(due, _)| *due) {
+            self.cancel_deadline(due, Deadline::Events);
+            self.state
+                .set_deadline(self.state.meta.now, Deadline::Events);
+        }
+        // Campaigns have been waiting.
+        self.state.batch.wakes.push(Wake::All);
+        self.event("cluster.date_confirmed", "", []);
+        Reply::Done
+    }
+
+    /// Moves back a page of the campaign tasks or cases that were scheduled under a date in the future.
+    pub(crate) fn redate_rows(&mut self, rows: &mut dyn Rows) {
+        let now = self.state.meta.now;
+        let Some(mut sweep) = self
+            .state
+            .meta
+            .clock
+            .sweep
+            .take_if(|sweep| sweep.next_at <= now)
+        else {
+            return;
+        };
+        let shift = TimeShift {
+            by_ms: -sweep.by_ms.cast_signed(),
+            after: now,
+        };
+        let table = if sweep.is_at_cases {
+            Table::Case
+        } else {
+            Table::Task
+        };
+        let mut page = rows.scan(
+            table,
+            &[],
+            Some(&sweep.after),
+            limits::RECORDS_PRUNED_PER_TICK,
+        );
+        for (_, row) in &page {
+            if sweep.is_at_cases {
+                self.redate_case(rows, row, shift);
+            } else {
+                self.redate_task(rows, row, shift);
+            }
+        }
+        match page.pop() {
+            Some((last, _)) => sweep.after = last,
+            None if sweep.is_at_cases => return,
+            None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
+        }
+        sweep.next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
+        self.state
+            .set_deadline(sweep.next_at, Deadline::RedateSweep);
+        self.state.meta.clock.sweep = Some(sweep);
+    }
+
+    fn redate_task(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
+        let Some(task) = decode_row::<Task>(row) else {
+            return;
+        };
+        let is_misdated = self.state.meta.now < task.changed_at && task.changed_at <= task.due;
+        if is_misdated && task.state.is_open() && task.agreed.is_none() && task.case.is_none() {
+            let moved = Task {
+                due: shift.instant(task.due),
+                ..task.clone()
+            };
+            self.write_task(rows, Some(&task), moved);
+        }
+    }
+
+    /// A case that was opened under the wrong date moves as a whole. An older one only stops being overdue.
+    fn redate_case(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
+        let now = self.state.meta.now;
+        if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
+            let moved = if case.opened_at > now {
+                // A shifted appointment would leave its slot, and could overbook another.
+                Case {
+                    appointments: case.appointments.clone(),
+                    ..shift.row(&case)
+                }
+            } else {
+                Case {
+                    told_to: now,
+                    ..case.clone()
+                }
+            };
+            self.replace_case(rows, Some(&case), Some(&moved));
+        }
+    }
+
+    /// An idle agent's state keeps its date through downtime, which the statistics leave out all the same.
+    fn shift_agents(&mut self, shift: TimeShift, is_downtime: bool) {
+        let now = self.state.meta.now;
+        for agent in self.state.agents.iter_mut_if(|_| true) {
+            let dates = (agent.since, agent.idle_since, agent.at_work_since);
+            *agent = shift.row(&*agent);
+            if is_downtime && agent.activity == AgentActivity::Idle {
+                (agent.since, agent.idle_since, agent.at_work_since) = dates;
+            }
+            // A sign-in from before a wrong date has not moved, but the states since have counted the jump.
+            let current = agent.at_work_since.map_or(0, |since| now.since(since));
+            agent.at_work_ms = agent
+                .times_at(now)
+                .iter()
+                .sum::<u64>()
+                .saturating_sub(current);
+        }
+    }
+
+    fn shift_live(&mut self, shift: TimeShift) {
+        self.state.calls.shift_times(shift);
+        self.state.quarantine.shift_times(shift);
+        self.state.registrations.shift_times(shift);
+        self.state.subscriptions.shift_times(shift);
+        self.state.orphaned_legs.shift_times(shift);
+        self.state.places.shift_times(shift);
+        self.state.trunks.shift_times(shift);
+        self.state.breakers.shift_times(shift);
+        self.state.usage.shift_times(shift);
+        self.state.bills.shift_times(shift);
+        self.state.failing.shift_times(shift);
+        self.state.sms_parts.shift_times(shift);
+        self.state.addresses.shift_times(shift);
+        for row in self
+            .state
+            .messages
+            .iter_mut_if(|row| row.ended_at.is_none())
+        {
+            row.left_at = shift.instant(row.left_at);
+        }
+        for row in self.state.spending.iter_mut_if(|row| !row.begun.is_empty()) {
+            for (minute, _) in &mut row.begun {
+                *minute = shift.instant(TimeMs(*minute * MINUTE_MS)).0 / MINUTE_MS;
+            }
+        }
+        for row in self.state.campaigns.iter_mut_if(|_| true) {
+            row.throttle.next_at = shift.instant(row.throttle.next_at);
+            row.hold = shift.row(&row.hold);
+        }
+        self.state.meta.relayed_emergency_at = shift.row(&self.state.meta.relayed_emergency_at);
+        self.state.meta.failbacks = shift.row(&self.state.meta.failbacks);
+        self.state.meta.clock.sweep = shift.row(&self.state.meta.clock.sweep);
+        self.shift_deadlines(shift, Timescale::Live);
+    }
+
+    fn shift_lasting(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
+        self.state.conversations.shift_times(shift);
+        for row in self
+            .state
+            .hours
+            .iter_mut_if(|row| row.closed.since.is_some())
+        {
+            row.closed = shift.row(&row.closed);
+        }
+        self.state.callbacks.shift_times(shift);
+        self.state.outages.shift_times(shift);
+        self.state.bans.shift_times(shift);
+        self.state.users.shift_times(shift);
+        self.state.erasures.shift_times(shift);
+        for session in self.state.tokens.iter_mut_if(|row| row.is_session) {
+            *session = shift.row(&*session);
+        }
+        let expiries = self
+            .state
+            .tokens
+            .values()
+            .filter_map(|row| Some((row.ends_at?, row.id)));
+        for (end, token) in expiries.collect::<Vec<_>>() {
+            self.state.set_deadline(end, Deadline::Token(token));
+        }
+        self.shift_deadlines(shift, Timescale::Lasting);
+        self.shift_outboxes(rows, shift);
+    }
+
+    fn shift_deadlines(&mut self, shift: TimeShift, scale: Timescale) {
+        let moved = self
+            .state
+            .deadlines
+            .iter()
+            .filter(|(_, deadline)| timescale(deadline) == scale);
+        let moved: Vec<_> = moved.cloned().collect();
+        for (due, deadline) in &moved {
+            self.cancel_deadline(*due, deadline.clone());
+        }
+        for (due, deadline) in moved {
+            self.state.set_deadline(shift.instant(due), deadline);
+        }
+    }
+
+    /// Resets what assumes that the date only rises.
+    fn rewind_cursors(&mut self) {
+        self.state.pruned = PruneCursors::default();
+        self.state.meta.clock.has_stale_hours = !self.state.hours.is_empty();
+        let now = self.state.meta.now;
+        for list in self
+            .state
+            .lead_lists
+            .iter_mut_if(|list| !list.lanes.is_empty())
+        {
+            for lane in &mut list.lanes {
+                lane.closed_until = TimeMs(0);
+            }
+        }
+        for row in self.state.acknowledgements.iter_mut_if(|row| row.at > now) {
+            row.at = now;
+        }
+    }
+
+    /// Takes back what was scheduled under a date that was `by_ms` ahead.
+    fn rewind_schedules(&mut self, by_ms: u64) {
+        let now = self.state.meta.now;
+        for row in self
+            .state
+            .progress
+            .iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)
+        {
+            (row.done, row.part) = (now.0, 0);
+        }
+        for row in self.state.targets.iter_mut_if(|row| row.checked_to > now) {
+            row.checked_to = now;
+        }
+        self.state.meta.clock.sweep = Some(RedateSweep {
+            by_ms,
+            is_at_cases: false,
+            after: Vec::new(),
+            next_at: TimeMs(0),
+        });
+    }
+}
+
+fn timescale(deadline: &Deadline) -> Timescale {
+    match deadline {
+        Deadline::Call(_)
+        | Deadline::Agent(..)
+        | Deadline::Registration(..)
+        | Deadline::Clearing(_)
+        | Deadline::Events
+        | Deadline::Wait(_)
+        | Deadline::Leftover(_)
+        | Deadline::Place(..)
+        | Deadline::Usage(..)
+        | Deadline::Subscription(..)
+        | Deadline::Minute(_)
+        | Deadline::CasesOf(..)
+        | Deadline::Merge(..)
+        | Deadline::ImportUndo(..)
+        | Deadline::LeadLists
+        | Deadline::Voicemail(_)
+        | Deadline::DurationWarning(..)
+        | Deadline::Duration(..)
+        | Deadline::Loans
+        | Deadline::ConversationRouting
+        | Deadline::ConversationRetention
+        | Deadline::EmailIndex(_)
+        | Deadline::SmsParts(_)
+        | Deadline::Failback
+        | Deadline::RedateSweep => Timescale::Live,
+        Deadline::Conversation(_)
+        | Deadline::Outage(_)
+        | Deadline::Callback(_)
+        | Deadline::Ban(..)
+        | Deadline::Fax => Timescale::Lasting,
+        Deadline::Hours(..) | Deadline::Token(_) | Deadline::Case(..) => Timescale::Calendar,
+    }
+}

@@ -1,0 +1,119 @@
+//! Failback: after a hold-down, a service address returns to its preferred zone with its calls.
+//!
+//! Invariant: an address stays while it is pinned, or has a call that the move would end.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::Range;
+
+use strowger_model::call::CallRow;
+use strowger_model::cluster::address::{AddressRow, NodeRow};
+use strowger_model::cluster::zone::{Failback, HOLD_DOWN_MS, OVERDUE_MS, SUSPECT_MS};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::NodeId;
+
+use super::failover::rings;
+use crate::Engine;
+
+/// How often the calls of a due address are examined.
+const CHECK_MS: u64 = 500;
+
+/// A move redials ringing legs, so it waits this long for a moment without any.
+const RINGING_WAIT_MS: u64 = 30_000;
+
+/// The part of each [`OVERDUE_MS`] in which the dialer may be paused: long enough for its attempts to ring out.
+const DIALER_PAUSE_MS: Range<u64> = RINGING_WAIT_MS..RINGING_WAIT_MS + 120_000;
+
+impl Engine {
+    /// Starts and cancels hold-downs, and moves the addresses that are due.
+    pub(crate) fn fail_back(&mut self) {
+        if self.placement().preferred_zones.is_none()
+            && self.state.meta.failbacks.pending.is_empty()
+        {
+            return;
+        }
+        let rows = self.state.addresses.values();
+        let timers: Vec<(IpAddr, Failback)> = rows
+            .filter_map(|row| Some((row.address, self.failback_timer(row)?)))
+            .collect();
+        let mut pending = BTreeMap::new();
+        for (address, mut timer) in timers {
+            if timer.check_at > self.state.meta.now || !self.try_failback(address, &mut timer) {
+                self.state.set_deadline(timer.check_at, Deadline::Failback);
+                pending.insert(address, timer);
+            }
+        }
+        self.state.meta.failbacks.pending = pending;
+    }
+
+    /// The running timer of an address if it still holds, or else a new one. `None` if the address cannot fail back.
+    fn failback_timer(&self, row: &AddressRow) -> Option<Failback> {
+        let (placement, now) = (self.placement(), self.state.meta.now);
+        let targets = placement.failback_targets(row);
+        // The longest uptime, so that one node in a crash loop does not hold up its zone.
+        let node = targets.iter().min_by_key(|node| node.since)?;
+        let hold_down_ms = self.first_site()?.site.failback_ms.unwrap_or(HOLD_DOWN_MS);
+        if let Some(timer) = self.state.meta.failbacks.pending.get(&row.address)
+            && timer.hold_down_ms == hold_down_ms
+            && targets
+                .iter()
+                .any(|one| (one.id, one.incarnation) == (timer.node, timer.incarnation))
+        {
+            return Some(*timer);
+        }
+        let wait_ms =
+            hold_down_ms.saturating_mul(self.state.meta.failbacks.backoff(row.address, now));
+        let suspect_ms = placement.suspect_since(node).map_or(0, |_| SUSPECT_MS);
+        let due = now.plus(wait_ms.max(suspect_ms));
+        Some(Failback {
+            node: node.id,
+            incarnation: node.incarnation,
+            hold_down_ms,
+            due,
+            check_at: due,
+            pauses_dialer: false,
+        })
+    }
+
+    /// Moves a due address and returns true, or schedules the next check.
+    fn try_failback(&mut self, address: IpAddr, timer: &mut Failback) -> bool {
+        let waited_ms = self.state.meta.now.since(timer.due);
+        let is_in_setup = |call: &CallRow| rings(call) || call.unconfirmed_since.is_some();
+        let is_pinned = self.is_pinned(address);
+        let waits = is_pinned
+            || self.failback_blockers(address).next().is_some()
+            || waited_ms < RINGING_WAIT_MS && self.live_calls_at(address).any(is_in_setup);
+        if !waits && let Some((from, to)) = self.failback_move(address, timer) {
+            self.move_address(address, to);
+            self.move_calls(from);
+            return true;
+        }
+        let is_alternative = |row: &AddressRow| {
+            row.address != address && row.follows.is_none() && row.holder.is_some()
+        };
+        timer.pauses_dialer = !is_pinned
+            && DIALER_PAUSE_MS.contains(&(waited_ms % OVERDUE_MS))
+            && !self.state.addresses.values().any(is_alternative)
+            && self
+                .failback_blockers(address)
+                .all(|call| call.task.is_some());
+        timer.check_at = self.state.meta.now.plus(CHECK_MS);
+        false
+    }
+
+    /// The holder, and the least loaded target. A zone's nodes boot at slightly different times, so half the hold-down
+    /// qualifies those that the timer did not watch.
+    fn failback_move(&self, address: IpAddr, timer: &Failback) -> Option<(NodeId, NodeId)> {
+        let (placement, row) = (self.placement(), self.state.addresses.get(&address)?);
+        let is_stable = |node: &&NodeRow| {
+            node.id == timer.node
+                || self.state.meta.now.distance(node.since) >= timer.hold_down_ms / 2
+        };
+        let targets = placement
+            .failback_targets(row)
+            .into_iter()
+            .filter(is_stable);
+        let target = targets.min_by_key(|node| placement.load(node.id))?;
+        Some((row.holder?, target.id))
+    }
+}

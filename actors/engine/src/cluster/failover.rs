@@ -1,0 +1,371 @@
+//! Service addresses have new holders, because an incarnation of a node is over or the node is
+//! being drained: their calls go on there. Where nodes cannot have each other's addresses, calls go
+//! on at an address that another node has.
+//!
+//! Invariants: a call that goes on keeps its place, its agent, its times, the caller's leg and the
+//! answered legs; phones that only rang are rung anew, because nobody knows how far they had come
+//! (but see `continued_invite`); a call whose caller nobody could answer ends as `node_lost`.
+
+use std::net::IpAddr;
+
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, ObservedLegState,
+};
+use strowger_model::cluster::calls::Anchor;
+use strowger_model::command::Reply;
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, NodeId, TenantKey, TrunkName};
+use strowger_model::operations::event::Value;
+use strowger_state::Wake;
+use strowger_state::cluster::failover::unheld;
+
+use crate::Engine;
+use crate::trunk::channels::DialOutError;
+
+/// True while somebody we called rings.
+pub(super) fn rings(call: &CallRow) -> bool {
+    let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
+    call.awaits_redial() || ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
+}
+
+/// A party that rang, and the extension that forwarded the call there, if one did.
+type Rung = (LegRole, Option<ForwardInfo>);
+
+impl Engine {
+    /// Moves the calls of a node whose addresses have new holders, or are held by another
+    /// incarnation of it.
+    pub(crate) fn move_calls(&mut self, owner: NodeId) {
+        let stays = |call: &&CallRow| {
+            let row = self.state.addresses.get(&call.address);
+            row.is_some_and(|row| row.holder == Some(owner) && row.epoch == call.address_epoch)
+        };
+        let calls = self.calls_of(owner).filter(|call| !stays(call));
+        let calls: Vec<CallId> = calls.map(|call| call.id).collect();
+        for id in calls {
+            match self.successor(id) {
+                Some(anchor) => self.move_call(id, anchor),
+                None => {
+                    self.orphan_legs(id);
+                    self.close_call(id, (Disposition::NodeLost, Cause::NODE_LOST));
+                }
+            }
+        }
+    }
+
+    /// Moves the calls of a node that leave their addresses, to addresses that others hold:
+    /// those at one address, or all.
+    pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
+        let calls = self.calls_of(owner);
+        let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
+        let calls = calls.filter(|call| self.leaves_address(call) && self.can_go_on(call));
+        let calls: Vec<CallId> = calls.map(|call| call.id).collect();
+        for id in calls {
+            if let Some(anchor) = self.anchor_elsewhere(id, owner) {
+                self.move_call(id, anchor);
+            }
+        }
+    }
+
+    /// Moves the calls and addresses of nodes that are being drained. An address with a call
+    /// that nobody else could go on with stays until that is over, and one that no other node
+    /// can have stays altogether.
+    pub(crate) fn evacuate_draining_nodes(&mut self) {
+        let leaving = self
+            .state
+            .nodes
+            .values()
+            .filter(|node| node.up && node.is_leaving());
+        let leaving: Vec<NodeId> = leaving.map(|node| node.id).collect();
+        for node in leaving {
+            self.evacuate_calls(node, None);
+            let held = self.state.addresses.values();
+            let held = held.filter(|row| row.holder == Some(node) && !self.is_pinned(row.address));
+            let held: Vec<IpAddr> = held.map(|row| row.address).collect();
+            let mut moved = false;
+            for address in held {
+                // A call being cleared has its outcome already, and the next holder of the address
+                // tells its far ends.
+                let done = |call: &CallRow| call.is_over() || self.can_go_on(call);
+                let free = |call: &CallRow| !self.moves_call(address, call) || done(call);
+                // Where every node is drained an address would go round for ever.
+                let rests = |holder: &NodeId| {
+                    let holder = self.state.nodes.get(holder);
+                    holder.is_some_and(|holder| !holder.is_leaving())
+                };
+                let holder = self.next_holder(address).filter(rests);
+                if let Some(holder) = holder.filter(|holder| *holder != node)
+                    && self.calls_of(node).all(free)
+                {
+                    self.move_address(address, holder);
+                    moved = true;
+                }
+            }
+            if moved {
+                self.move_calls(node);
+            }
+        }
+    }
+
+    /// Where a call goes on; `None` when nobody can go on with it.
+    fn successor(&self, id: CallId) -> Option<Anchor> {
+        // A drain waits for a ringing customer-first call, so `can_go_on` excludes it.
+        let survives =
+            |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
+        let call = self.state.calls.get(&id).filter(survives)?;
+        let row = self.state.addresses.get(&call.address);
+        let anchor = row.and_then(|row| Some((row.address, row.epoch, row.holder?)));
+        anchor.or_else(|| {
+            let leaves = self.leaves_address(call);
+            leaves.then(|| self.anchor_elsewhere(id, call.owner))?
+        })
+    }
+
+    fn move_call(&mut self, id: CallId, anchor: Anchor) {
+        let continued = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.address == anchor.0)
+            .and_then(|call| self.continuable_leg(call));
+        let rung = self.ring_no_more(id, continued);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let epoch = call.epoch;
+        if let Some(leg) = continued.and_then(|leg| call.leg_mut(leg)) {
+            leg.invite_epoch.get_or_insert(epoch);
+        }
+        call.move_to(anchor);
+        self.state.moved.insert(id);
+        // A call that waits for `cps_out` is dialled at its deadline.
+        let rings = call.is_ringing() && call.paced_since.is_none() || call.is_originating();
+        let tenant = call.tenant.clone();
+        let fields = [
+            ("node", Value::from(call.owner.to_string())),
+            ("address", call.address.to_string().into()),
+            ("epoch", u64::from(call.epoch).into()),
+        ];
+        self.event("call.moved", id, fields);
+        self.prune_monitors(id);
+        if continued.is_some() {
+            return;
+        }
+        if rings {
+            self.ring_anew(id, tenant, &rung);
+        } else {
+            self.redial_added_parties(id, rung.iter().map(|(role, _)| role));
+        }
+    }
+
+    /// Gives up the outgoing legs that nobody has answered: they become orphaned legs, whose far
+    /// ends the new owner tells. Offers are taken back and count for nothing. Returns the parties
+    /// that rang. The `continued` leg is left alone.
+    fn ring_no_more(&mut self, id: CallId, continued: Option<LegId>) -> Vec<Rung> {
+        let now = self.state.meta.now;
+        let ours = |leg: &&LegRow| {
+            leg.target.is_some() && leg.seen == ObservedLegState::Fresh && Some(leg.id) != continued
+        };
+        let has_any = |call: &&CallRow| call.legs.iter().any(|leg| ours(&leg));
+        let Some(call) = self.state.calls.get(&id).filter(has_any).cloned() else {
+            return Vec::new();
+        };
+        let mut rung: Vec<Rung> = Vec::new();
+        for leg in call.legs.iter().filter(ours) {
+            // The call goes on, and may ring here anew: nobody has missed it.
+            self.orphan_leg(&call, leg, Cause::ELSEWHERE);
+            if let LegRole::Agent(agent) = &leg.role {
+                self.end_offer(id, agent);
+            }
+            if let Some(row) = self
+                .state
+                .calls
+                .get_mut(&id)
+                .and_then(|row| row.leg_mut(leg.id))
+            {
+                row.seen = ObservedLegState::Ended;
+                row.ended_at = Some(now);
+                row.cause = Some(Cause::NODE_LOST);
+            }
+            self.close_lost_bill(leg.id);
+            self.state.joined.remove(&leg.id);
+            self.untrack_outbound_leg(id, leg);
+            self.vacate_leg(id, &leg.role);
+            if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
+                if leg.want == DesiredLegState::Alert
+                    && let Some(ringing) =
+                        self.state.calls.get_mut(&id).and_then(CallRow::ringing_mut)
+                {
+                    ringing.redial.push(leg.id);
+                }
+                continue;
+            }
+            let who = (leg.role.clone(), leg.forwarded.clone());
+            if !rung.contains(&who) {
+                rung.push(who);
+            }
+        }
+        for (role, _) in &rung {
+            let LegRole::Agent(agent) = role else {
+                continue;
+            };
+            let key: TenantKey<AgentId> = (call.tenant.clone(), agent.clone());
+            let talks = self
+                .state
+                .calls
+                .get(&id)
+                .is_some_and(|row| Self::has_live_agent_leg(row, agent));
+            if !talks {
+                self.release_agent(&key, &call);
+            }
+        }
+        rung
+    }
+
+    /// Rings the parties again that rang when the call moved.
+    fn ring_anew(&mut self, id: CallId, tenant: strowger_model::ids::TenantId, rung: &[Rung]) {
+        if self.state.emergencies.contains(&id) {
+            // Dialled again by the end of this command.
+            self.state.undialled.insert(id);
+            return self.forget_lost_attempt(id);
+        }
+        let mut failed = None;
+        for (role, forwarded) in rung {
+            let refused = match role {
+                LegRole::Extension(extension) => {
+                    let key: TenantKey<Extension> = (tenant.clone(), extension.clone());
+                    let targets = self.extension_targets(&key);
+                    self.add_legs(id, role, targets, forwarded.as_ref())
+                }
+                LegRole::Trunk(..) => {
+                    self.forget_lost_attempt(id);
+                    match self.dial_out(id, forwarded.clone()) {
+                        Ok(()) => return,
+                        // Its own channel is free once the far end has let go.
+                        Err(DialOutError::Full) => {
+                            return self.requeue_forward(id, forwarded.as_ref());
+                        }
+                        Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::CONGESTION)),
+                        Err(DialOutError::Limited(limit)) => {
+                            Some((Disposition::Rejected, limit.cause()))
+                        }
+                    }
+                }
+                LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => None,
+            };
+            failed = failed.or(refused);
+        }
+        if !self.state.calls.get(&id).is_some_and(rings) && !self.advance_ring_group(id) {
+            let lost = (Disposition::Failed, Cause::CONGESTION);
+            self.end_or_recall(id, failed.unwrap_or(lost));
+        }
+    }
+
+    /// The carrier has released a leg, so its phone is no longer busy with it. `None` unless it awaits a redial.
+    fn redial_released_leg(&mut self, id: CallId, leg: LegId) -> Option<()> {
+        let call = self.state.calls.get(&id)?;
+        let index = call
+            .ringing()?
+            .redial
+            .iter()
+            .position(|lost| *lost == leg)?;
+        let lost = call.leg(leg).cloned();
+        self.state
+            .calls
+            .get_mut(&id)?
+            .ringing_mut()?
+            .redial
+            .remove(index);
+        if lost
+            .and_then(|lost| self.redial_external(id, &lost))
+            .is_none()
+        {
+            self.callee_legs_failed(id);
+        }
+        Some(())
+    }
+
+    /// A channel is free again: a call that has moved to another node may wait for it.
+    pub(crate) fn retry_trunk(&mut self, id: CallId) {
+        let waits = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(|call| call.is_ringing() && !rings(call));
+        let is_free = waits && !self.state.emergencies.contains(&id);
+        if is_free && !self.follow_forward(id) && self.dial_out(id, None).is_err() {
+            self.end_or_recall(id, (Disposition::Failed, Cause::CONGESTION));
+        }
+    }
+
+    /// Forgets attempts over a trunk that ended with their node: they did not fail, so the same
+    /// destination may be tried again.
+    fn forget_lost_attempt(&mut self, id: CallId) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.legs
+                .retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
+        }
+    }
+
+    /// The far ends of these orphaned legs have given a final answer.
+    pub(crate) fn orphaned_legs_released(&mut self, legs: &[LegId]) -> Reply {
+        for leg in legs {
+            self.drop_orphaned_leg(*leg);
+        }
+        Reply::Done
+    }
+
+    /// The time of an orphaned leg is over: its channel is given back all the same.
+    pub(crate) fn orphaned_leg_due(&mut self, leg: LegId) {
+        if let Some((trunk, call)) = self.drop_orphaned_leg(leg) {
+            self.warn_unconfirmed_release(&trunk, leg, call);
+        }
+    }
+
+    fn drop_orphaned_leg(&mut self, leg: LegId) -> Option<(TenantKey<TrunkName>, CallId)> {
+        let row = self.state.orphaned_legs.remove(&leg)?;
+        let trunk = (row.tenant, row.trunk?);
+        self.free_channel(&trunk, leg);
+        if self.redial_released_leg(row.call, leg).is_none() {
+            self.retry_trunk(row.call);
+        }
+        Some((trunk, row.call))
+    }
+
+    /// Gives every address without a holder to a node that is up.
+    pub(crate) fn assign_addresses(&mut self) {
+        for address in unheld(&self.state.addresses) {
+            if let Some(holder) = self.holder_or_last_resort(address) {
+                self.move_address(address, holder);
+            }
+        }
+        self.colocate_paired_addresses();
+    }
+
+    /// Lets addresses that accompany others go where those are.
+    pub(crate) fn colocate_paired_addresses(&mut self) {
+        let rows = self
+            .state
+            .addresses
+            .values()
+            .filter(|row| row.follows.is_some());
+        let rows = rows.map(|row| {
+            (
+                row.address,
+                row.holder,
+                self.holder_or_last_resort(row.address),
+            )
+        });
+        let astray: Vec<_> = rows.filter(|(_, now, next)| now != next).collect();
+        for (address, before, next) in astray {
+            if let Some(holder) = next {
+                self.move_address(address, holder);
+            } else if let Some(row) = self.state.addresses.get_mut(&address) {
+                row.holder = None;
+                self.state.batch.wakes.push(Wake::Cluster);
+            }
+            // It may have gone its own way before the present site, and have calls of its own.
+            if let Some(before) = before {
+                self.move_calls(before);
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! Reports of nodes about their machines: service addresses that they cannot have, their networks,
+//! and the room on their disks. From these follows which addresses a site may name.
+//!
+//! Invariant: an address that a node cannot have is held by another one, or by nobody when
+//! there is none.
+
+use std::net::IpAddr;
+
+use strowger_model::cluster::host::{AddressBarReason, DiskStatus, HostReport};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::ids::NodeId;
+use strowger_model::limits;
+use strowger_state::Wake;
+
+use crate::Engine;
+
+/// One incarnation of a node.
+type Incarnation = (NodeId, u64);
+
+impl Engine {
+    /// A node cannot have a service address. If it was to hold the address, the next node gets it.
+    /// If no node can have it, it has no holder until one comes up that may, or reports that it
+    /// can.
+    pub(crate) fn address_barred(
+        &mut self,
+        incarnation: Incarnation,
+        address: IpAddr,
+        why: AddressBarReason,
+    ) -> Reply {
+        let id = incarnation.0;
+        if !self.lives(incarnation) {
+            return Reply::Refused(Rejection::Stale);
+        }
+        let Some(mut row) = self.state.addresses.get(&address).cloned() else {
+            return Reply::Refused(Rejection::NotFound(address.to_string()));
+        };
+        if row.barred.get(&id) == Some(&why) {
+            return Reply::Done;
+        }
+        let held = row.holder == Some(id);
+        let before = row.barred.insert(id, why.clone());
+        // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
+        // then miss some audio; without a holder they would be over.
+        let is_last = || self.placement().next_holder(&row).is_none();
+        if held && why.is_outage() && is_last() && !self.has_group_standby(&row, id) {
+            if row.trouble.is_none()
+                && let Some(row) = self.state.addresses.get_mut(&address)
+            {
+                row.trouble = Some(why);
+            }
+            return Reply::Done;
+        }
+        if held && self.placement().is_in_preferred_zone(&row) {
+            let primary = row.follows.unwrap_or(address);
+            self.state
+                .meta
+                .failbacks
+                .record_refusal(primary, self.state.meta.now);
+        }
+        if held {
+            row.holder = None;
+        }
+        self.state.addresses.insert(row);
+        if before.is_none() {
+            let fields = [
+                ("node", id.to_string().into()),
+                ("why", why.to_string().into()),
+            ];
+            self.event("address.barred", address, fields);
+        }
+        if held {
+            self.evacuate_calls(id, Some(address));
+            self.assign_addresses();
+            self.settle_groups();
+            self.move_calls(id);
+        }
+        self.state.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// A node can have an address again, or serve one that it kept.
+    pub(crate) fn address_unbarred(&mut self, incarnation: Incarnation, address: IpAddr) -> Reply {
+        if !self.lives(incarnation) {
+            return Reply::Refused(Rejection::Stale);
+        }
+        let Some(row) = self.state.addresses.get(&address) else {
+            return Reply::Refused(Rejection::NotFound(address.to_string()));
+        };
+        let mended = row.holder == Some(incarnation.0) && row.trouble.is_some();
+        if row.barred.contains_key(&incarnation.0) || mended {
+            if let Some(row) = self.state.addresses.get_mut(&address) {
+                row.barred.remove(&incarnation.0);
+                if mended {
+                    row.trouble = None;
+                }
+            }
+            self.assign_addresses();
+            self.state.batch.wakes.push(Wake::Cluster);
+        }
+        Reply::Done
+    }
+
+    /// A node reports its networks and the room on its disk.
+    pub(crate) fn host_reported(
+        &mut self,
+        incarnation: Incarnation,
+        mut host: HostReport,
+    ) -> Reply {
+        if !self.lives(incarnation) {
+            return Reply::Refused(Rejection::Stale);
+        }
+        host.networks.truncate(limits::NETWORKS_PER_NODE);
+        host.backups = host.backups.truncated();
+        let Some(node) = self.state.nodes.get_mut(&incarnation.0) else {
+            return Reply::Refused(Rejection::Stale);
+        };
+        let disk = (host.disk != node.host.disk).then_some(host.disk);
+        // That stays so when the node is gone.
+        self.state.meta.key_saved |= host.backups.key_saved;
+        let has_new_subnets = node.host.networks != host.networks;
+        node.host = host;
+        if has_new_subnets {
+            self.replan_groups();
+        }
+        if let Some(disk) = disk {
+            let word = match disk {
+                DiskStatus::Fine => "fine",
+                DiskStatus::Low => "low",
+                DiskStatus::Full => "full",
+            };
+            self.event("node.disk", incarnation.0, [("disk", word.into())]);
+        }
+        self.state.batch.wakes.push(Wake::Cluster);
+        Reply::Done
+    }
+
+    /// True while this incarnation of the node is up.
+    fn lives(&self, (id, incarnation): Incarnation) -> bool {
+        let node = self.state.nodes.get(&id);
+        node.is_some_and(|node| node.up && node.incarnation == incarnation)
+    }
+}

@@ -1,0 +1,10 @@
+//! Cluster: the rules that `apply` runs.
+
+mod addresses;
+mod clock;
+mod continued_invite;
+mod failback;
+pub(crate) mod failover;
+mod groups;
+mod hosts;
+pub(crate) mod nodes;

@@ -1,0 +1,131 @@
+//! Changes of ownership: assignment to a colleague, resumption, and spam.
+
+use strowger_model::command::Rejection;
+use strowger_model::conversation::{CloseReason, ConversationPhase, ConversationRow, ReopenCause};
+use strowger_model::ids::AgentId;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::Rows;
+use strowger_model::statistics::tally::Fact;
+
+use crate::Engine;
+
+impl Engine {
+    /// Makes an agent the owner. A parked conversation stays parked; any other is reserved until they are free.
+    pub(crate) fn assign_owner(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        agent: AgentId,
+    ) -> Result<(), Rejection> {
+        let spec = self
+            .site(&row.tenant)
+            .and_then(|site| site.agents.get(&agent));
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
+        if spec.capacity_for(row.medium()) == 0 {
+            return Err(Rejection::Conflict(format!(
+                "agent {agent} has no {} capacity; choose another agent",
+                row.medium().as_str()
+            )));
+        }
+        row.owner = self.ownership_for(row, &agent);
+        if row.is_active() {
+            self.count_conversation(row, row.agent.as_ref(), |tally| {
+                tally.record(Fact::Transferred)
+            });
+        }
+        let to = Value::from(format!("agent:{agent}"));
+        self.conversation_event("interaction.transferred", row, [("to", to)]);
+        if row.is_parked() {
+            return Ok(());
+        }
+        row.reopened = Some(ReopenCause::Assigned);
+        row.unanswered_since.get_or_insert(self.state.meta.now);
+        let hold_ms = self.conversation_settings(row).assign_ms;
+        let presence = self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium());
+        if presence.is_some_and(|presence| presence.ready.is_some())
+            || row.assignee() == Some(&agent)
+        {
+            self.take_up_conversation(rows, row, agent);
+        } else if let ConversationPhase::Waiting(visit) = &mut row.phase {
+            visit.offers.clear();
+            visit.passed_over.clear();
+            visit.preferred = Some(agent);
+            visit.meant_until = Some(
+                self.state
+                    .meta
+                    .now
+                    .plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)),
+            );
+        } else {
+            let queue = row.queue.clone();
+            self.enqueue_conversation(rows, row, queue);
+        }
+        Ok(())
+    }
+
+    /// Gives a conversation to an agent without an offer. One that has never been in its queue counts there now.
+    pub(crate) fn take_up_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        agent: AgentId,
+    ) {
+        self.backfill_counts(row);
+        if self.has_level(3) && row.counts.queues.is_empty() {
+            self.count_queue_entry(row);
+            let answered = self.answered_now(row);
+            self.count_queue_fact(row, Some(&agent), answered);
+        }
+        self.activate_conversation(rows, row, agent);
+    }
+
+    /// The acting agent takes it, even above their capacity. Without one, it is routed.
+    pub(crate) fn resume_conversation(
+        &mut self,
+        rows: &dyn Rows,
+        row: &mut ConversationRow,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        if matches!(
+            row.closed(),
+            Some((_, CloseReason::Spam | CloseReason::SetAside))
+        ) {
+            row.unanswered_since = Some(self.state.meta.now);
+        }
+        let Some(agent) = agent else {
+            self.reopen_conversation(rows, row, None);
+            return Ok(());
+        };
+        let key = (row.tenant.clone(), agent.clone());
+        self.check_signed_in(&key)?;
+        let load = self
+            .state
+            .agents
+            .get(&key)
+            .map_or(0, |one| one.inbox.load(row.medium()));
+        if load >= usize::from(limits::CAPACITY_MAX) {
+            return Err(Rejection::Conflict(format!(
+                "agent {agent} has {load} active conversations; close some first"
+            )));
+        }
+        row.survey_pending = false;
+        self.take_up_conversation(rows, row, agent.clone());
+        Ok(())
+    }
+
+    pub(crate) fn mark_spam(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        agent: Option<&AgentId>,
+    ) {
+        // An agent who was only offered it must still see it, to undo this.
+        if let Some(agent) = agent {
+            row.agents.insert(agent.clone());
+            row.agent = Some(agent.clone());
+        }
+        self.retract_spam(row);
+        self.close_conversation(rows, row, CloseReason::Spam, None);
+    }
+}

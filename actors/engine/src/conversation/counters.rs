@@ -1,0 +1,216 @@
+//! Counts a conversation once, however often it returns to a queue or is closed. Below feature level 3, each time counts.
+//!
+//! Spam and merged duplicates are retracted from the intervals that counted them.
+
+use std::mem::take;
+
+use strowger_model::conversation::{CloseReason, ConversationCounts, ConversationRow};
+use strowger_model::ids::{AgentId, TenantId};
+use strowger_model::statistics::tally::{Fact, Subject};
+use strowger_model::time::TimeMs;
+
+use super::save::stats_subjects;
+use crate::Engine;
+
+impl Engine {
+    /// Infers what was counted of a conversation that began below level 3. Call it before the phase changes.
+    pub(crate) fn backfill_counts(&self, row: &mut ConversationRow) {
+        let counts = &row.counts;
+        if !self.has_level(3)
+            || counts.is_accepted
+            || counts.is_revisit
+            || !counts.queues.is_empty()
+        {
+            return;
+        }
+        let is_accepted = row.is_active() || row.handle_ms > 0;
+        if is_accepted || row.queue_entry().is_some() {
+            row.counts = ConversationCounts {
+                queues: row.queues.clone(),
+                is_accepted,
+                is_handled: is_accepted && row.closed().is_some(),
+                ..take(&mut row.counts)
+            };
+        }
+        if let Some(at) = row.queue_entry().map(|visit| visit.entered_at) {
+            let queue = Subject::ChannelQueue(row.medium(), row.queue.clone());
+            row.counts.facts.push((at.0, queue, Fact::Entered));
+        }
+    }
+
+    /// Counts a conversation as offered to its queue, unless it has been before.
+    pub(crate) fn count_queue_entry(&mut self, row: &mut ConversationRow) {
+        if self.has_level(3) {
+            row.counts.is_revisit = !row.counts.queues.insert(row.queue.clone());
+        }
+        self.count_queue_fact(row, None, Fact::Entered);
+    }
+
+    /// Counts a fact of the current queue entry. A revisit counts only for an agent who is new to the conversation.
+    pub(crate) fn count_queue_fact(
+        &mut self,
+        row: &mut ConversationRow,
+        agent: Option<&AgentId>,
+        fact: Fact,
+    ) {
+        let subjects = if !row.counts.is_revisit {
+            self.count_conversation(row, agent, |tally| tally.record(fact));
+            self.subjects_with_shares(row, agent)
+        } else if let Some(agent) = agent.filter(|agent| !row.agents.contains(*agent)) {
+            let subject = Subject::ChannelAgent(row.medium(), agent.clone());
+            self.count_with((row.tenant.clone(), subject.clone()), |tally| {
+                tally.record(fact)
+            });
+            vec![subject]
+        } else {
+            return;
+        };
+        // Offers to agents are unbounded, and are never retracted.
+        if self.has_level(3) && !matches!(fact, Fact::Offered | Fact::Missed) {
+            let now = self.state.meta.now.0;
+            row.counts
+                .facts
+                .extend(subjects.into_iter().map(|subject| (now, subject, fact)));
+        }
+    }
+
+    /// Counts a conversation that is about to close as handled, with its outcome.
+    pub(crate) fn count_closing(
+        &mut self,
+        row: &mut ConversationRow,
+        reason: CloseReason,
+        outcome: Option<&str>,
+    ) {
+        let was_worked = row.is_active() || row.counts.is_accepted;
+        let agent = row.agent.clone().filter(|_| was_worked);
+        let is_void = matches!(
+            reason,
+            CloseReason::Spam | CloseReason::Merged | CloseReason::Abandoned
+        );
+        if agent.is_some() && !is_void && !row.counts.is_handled {
+            row.counts.is_handled = self.has_level(3);
+            let subjects = self.subjects_with_shares(row, agent.as_ref());
+            row.counts.handled = self
+                .has_level(3)
+                .then_some((self.state.meta.now.0, subjects));
+            self.count_conversation(row, agent.as_ref(), |tally| tally.handled += 1);
+        }
+        let is_repeated = self.has_level(3) && outcome == row.outcome.as_deref();
+        let Some(name) = outcome.filter(|_| !is_repeated) else {
+            return;
+        };
+        self.retract_outcome(row);
+        let (tenant, now) = (&row.tenant, self.state.meta.now);
+        let subjects = self.subjects_with_shares(row, agent.as_ref());
+        for subject in &subjects {
+            self.count_outcome_at((tenant.clone(), subject.clone()), now, name, 1);
+        }
+        row.counts.outcome = self.has_level(3).then_some((now.0, subjects));
+    }
+
+    /// Removes spam from the statistics. If it is resumed, it counts anew.
+    pub(crate) fn retract_spam(&mut self, row: &mut ConversationRow) {
+        self.backfill_counts(row);
+        self.retract_queue_facts(row, |_| false);
+        self.retract_outcome(row);
+        if let Some(counted) = row.counts.handled.take() {
+            self.retract_handled(&row.tenant, counted);
+            row.counts.is_handled = false;
+        }
+    }
+
+    /// Leaves `target` with the counts of one conversation: the older one that has been taken up, or else its own.
+    pub(crate) fn merge_counts(
+        &mut self,
+        source: &mut ConversationRow,
+        target: &mut ConversationRow,
+    ) {
+        self.backfill_counts(source);
+        self.backfill_counts(target);
+        let is_taken_up = |row: &ConversationRow| {
+            !row.counts.queues.is_empty() && (row.counts.is_accepted || row.queue_entry().is_none())
+        };
+        let keeps_source = is_taken_up(source) && (source.id < target.id || !is_taken_up(target));
+        let (kept, duplicate) = match keeps_source {
+            true => (&*source, &mut *target),
+            false => (&*target, &mut *source),
+        };
+        // Each agent who has accepted either keeps one count.
+        self.retract_queue_facts(duplicate, |agent| !kept.agents.contains(agent));
+        if keeps_source {
+            target.counts.queues.insert(target.queue.clone());
+        }
+        if target.outcome.is_none() {
+            (target.outcome, target.counts.outcome) =
+                (source.outcome.take(), source.counts.outcome.take());
+        }
+        self.retract_outcome(source);
+
+        let (from, to) = (&mut source.counts, &mut target.counts);
+        // The earlier charge stays, since its statement may have been sent.
+        if from.is_handled && (!to.is_handled || from.handled < to.handled) {
+            std::mem::swap(&mut from.handled, &mut to.handled);
+        }
+        if let Some(counted) = from.handled.take() {
+            self.retract_handled(&source.tenant, counted);
+        }
+        to.queues.extend(from.queues.iter().cloned());
+        to.is_handled |= from.is_handled;
+        to.is_accepted |= from.is_accepted;
+    }
+
+    fn retract_queue_facts(&mut self, row: &mut ConversationRow, keeps: impl Fn(&AgentId) -> bool) {
+        for (at, subject, fact) in take(&mut row.counts.facts) {
+            if matches!(&subject, Subject::ChannelAgent(_, agent) if keeps(agent)) {
+                row.counts.facts.push((at, subject, fact));
+                continue;
+            }
+            self.retract_count((row.tenant.clone(), subject), TimeMs(at), |tally| {
+                tally.record(fact)
+            });
+            if fact == Fact::Entered {
+                row.counts.queues.clear();
+            }
+        }
+        row.counts.is_revisit = true;
+    }
+
+    fn retract_handled(&mut self, tenant: &TenantId, (at, subjects): (u64, Vec<Subject>)) {
+        for subject in subjects {
+            self.retract_count((tenant.clone(), subject), TimeMs(at), |tally| {
+                tally.handled += 1
+            });
+        }
+    }
+
+    fn retract_outcome(&mut self, row: &mut ConversationRow) {
+        if let Some((at, subjects)) = row.counts.outcome.take()
+            && let Some(name) = row.outcome.take()
+        {
+            for subject in subjects {
+                self.count_outcome_at((row.tenant.clone(), subject), TimeMs(at), &name, -1);
+            }
+        }
+    }
+
+    fn subjects_with_shares(&self, row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
+        stats_subjects(row, agent)
+            .into_iter()
+            .flat_map(|subject| self.with_current_share((row.tenant.clone(), subject)))
+            .collect()
+    }
+
+    /// The time since the customer wrote, without closed hours, ms.
+    pub(crate) fn first_response_time(&self, row: &ConversationRow, since: TimeMs) -> u64 {
+        let now = self.state.meta.now;
+        let closed_ms = row
+            .counts
+            .closed_baseline
+            .as_ref()
+            .and_then(|(name, baseline)| {
+                let hours = self.state.hours.get(&(row.tenant.clone(), name.clone()))?;
+                hours.closed.total_at(now).checked_sub(*baseline)
+            });
+        now.since(since).saturating_sub(closed_ms.unwrap_or(0))
+    }
+}

@@ -1,0 +1,101 @@
+//! Each channel has its own instance of the ACD's pools, a lane. Membership, skills, loans and both orders are those of
+//! calls; only an agent's readiness differs.
+
+use std::borrow::Cow;
+
+use strowger_model::acd::dispatch::{AgentSearch, Dispatch};
+use strowger_model::conversation::{ConversationRow, Medium};
+use strowger_model::ids::{AgentId, InteractionId, TenantKey};
+use strowger_model::site::AccountSpec;
+
+use crate::Engine;
+
+impl Engine {
+    /// The settings of a conversation's account, or the channel's defaults if it is not configured.
+    pub(crate) fn conversation_settings(&self, row: &ConversationRow) -> Cow<'_, AccountSpec> {
+        self.account_spec(&row.tenant, &row.account)
+            .map_or_else(|| Cow::Owned(AccountSpec::new(row.medium())), Cow::Borrowed)
+    }
+
+    /// Updates an agent in every lane, and has the conversations reviewed that depend on an unavailable one.
+    pub(crate) fn update_agent_lanes(&mut self, key: &TenantKey<AgentId>) {
+        if self.state.conversation_index.lanes.is_empty() {
+            return;
+        }
+        let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
+        for (medium, lane) in &mut lanes {
+            let presence = self.lane_presence(key, *medium);
+            if presence
+                .as_ref()
+                .is_none_or(|one| !one.overrides.excluded.is_empty())
+            {
+                self.state
+                    .batch
+                    .conversations
+                    .review
+                    .extend(lane.reserved_for(key).map(|seeker| InteractionId(seeker.0)));
+            }
+            lane.update_agent(key, presence);
+        }
+        self.state.conversation_index.lanes = lanes;
+        if let Some(agent) = self
+            .state
+            .agents
+            .get(key)
+            .filter(|agent| !self.takes_conversations(agent))
+        {
+            self.state
+                .batch
+                .conversations
+                .review
+                .extend(agent.inbox.slots.keys());
+        }
+    }
+
+    /// Rebuilds the lanes after a change of the site or a loan, and has every open conversation reviewed.
+    pub(crate) fn rebuild_lanes(&mut self) {
+        self.state.conversation_index = self.derived_conversation_index();
+        self.mark_lanes_dirty();
+        self.state
+            .batch
+            .conversations
+            .review
+            .extend(self.state.conversations.keys());
+    }
+
+    /// Like `State::rebuild_lanes` for a site with the same pools.
+    pub(crate) fn refresh_lane_requests(&mut self) {
+        let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
+        for row in self.state.conversations.values() {
+            if let Some(lane) = lanes.get_mut(&row.medium()) {
+                let request = self.lane_routing_request(row, lane);
+                lane.update_request(row.routing_id(), request);
+            }
+        }
+        self.state.conversation_index.lanes = lanes;
+        self.mark_lanes_dirty();
+        self.state
+            .batch
+            .conversations
+            .review
+            .extend(self.state.conversations.keys());
+    }
+
+    pub(crate) fn mark_lanes_dirty(&mut self) {
+        self.state
+            .conversation_index
+            .lanes
+            .values_mut()
+            .for_each(Dispatch::mark_all_dirty);
+    }
+
+    /// The searches of a lane in which a match may have become possible.
+    pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
+        self.state
+            .conversation_index
+            .lanes
+            .get_mut(&medium)
+            .map(Dispatch::take_dirty)
+            .unwrap_or_default()
+    }
+}

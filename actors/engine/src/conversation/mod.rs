@@ -1,0 +1,28 @@
+//! The rules of conversations. A rule changes a copy of the row and ends with `save_conversation`, which updates
+//! everything that follows from it. It refuses before its first side effect.
+
+mod actions;
+mod addressing;
+mod assignment;
+mod attachments;
+mod counters;
+mod email_index;
+mod intake;
+mod lanes;
+mod lifecycle;
+mod merge;
+mod outbox;
+mod outbox_order;
+mod parking;
+mod participant_erasure;
+mod presence;
+mod retention;
+mod routing;
+pub(crate) mod save;
+mod script;
+mod sms;
+mod sms_consent;
+mod sms_policy;
+pub(crate) mod threading;
+mod undelivered;
+mod unrouted;

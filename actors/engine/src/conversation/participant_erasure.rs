@@ -1,0 +1,59 @@
+//! Deletes the files of a message that an erasure has redacted.
+
+use strowger_model::conversation::{Attachment, Message, MessageContent, MessageId, keys, read};
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ports::{Rows, Table};
+
+use crate::Engine;
+
+impl Engine {
+    /// Deletes the files that only `before` has, also from forwards and the draft. The original is always removed from
+    /// `redacted`, since it has the full text.
+    pub(crate) fn erase_message_files(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: &[u8],
+        redacted: &mut Vec<u8>,
+    ) -> Option<()> {
+        let before: Message = decode_row(before)?;
+        let mut after: Message = decode_row(redacted)?;
+        after.content.original = None;
+        *redacted = encode_row(&after);
+        let mut row = self.load_conversation(rows, before.id.conversation)?;
+        let is_erased = |file: &Attachment| {
+            let has = |content: &MessageContent| content.files().any(|one| one.id == file.id);
+            has(&before.content) && !has(&after.content)
+        };
+        for file in before.content.files().filter(|file| is_erased(file)) {
+            let Some(stored) = read::attachment(rows, file.id) else {
+                continue;
+            };
+            self.delete_attachment(rows, &stored);
+            let account = self.account_row(&row.tenant, &row.account);
+            for total in [&mut row.attachment_bytes, &mut account.attachment_bytes] {
+                *total = total.saturating_sub(file.bytes);
+            }
+        }
+        if before.content.attachments.iter().any(is_erased) {
+            for seq in before.id.seq + 1..=row.messages {
+                if let Some(mut later) = read::message(rows, MessageId { seq, ..before.id })
+                    && later.content.attachments.iter().any(is_erased)
+                {
+                    later.content.attachments.retain(|file| !is_erased(file));
+                    self.writer(rows).put(
+                        Table::ConversationMessage,
+                        &keys::message_key(later.id),
+                        &later,
+                    );
+                }
+            }
+            if let Some(mut draft) = read::draft(rows, row.id) {
+                draft.attachments.retain(|file| !is_erased(file));
+                self.writer(rows)
+                    .put(Table::ConversationDraft, &row.id.0.to_be_bytes(), &draft);
+            }
+        }
+        self.save_redacted_conversation(rows, row);
+        Some(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Chat presence as routing sees it: whose inbox is connected, and which visitors have gone.
+
+use strowger_model::command::Rejection;
+use strowger_model::conversation::{ConversationRow, Medium, Participant};
+use strowger_model::ids::{AgentId, InteractionId, TenantId, TenantKey};
+use strowger_model::ports::Rows;
+use strowger_model::statistics::tally::Subject;
+
+use crate::Engine;
+
+impl Engine {
+    /// Refuses to hand a live chat to an agent who would not see it.
+    pub(crate) fn check_inbox_connected(
+        &self,
+        key: &TenantKey<AgentId>,
+        row: &ConversationRow,
+    ) -> Result<(), Rejection> {
+        let agent = self.state.agents.get(key);
+        if row.offline || agent.is_none_or(|agent| self.has_inbox_for(agent, row.medium())) {
+            return Ok(());
+        }
+        Err(Rejection::Conflict(format!(
+            "agent {} cannot take a chat: their inbox is not connected",
+            key.1
+        )))
+    }
+
+    pub(crate) fn record_presence(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        changes: Vec<(Participant, bool)>,
+    ) {
+        for (participant, is_connected) in changes {
+            match participant {
+                Participant::Agent(id) => {
+                    self.set_inbox_connected(&(tenant.clone(), id), is_connected)
+                }
+                Participant::Visitor(id) => self.set_visitor_connected(rows, id, is_connected),
+            }
+        }
+    }
+
+    /// Keeps chat online when level 3 is activated. Only the inboxes of agents who never took a chat can then time out.
+    pub(crate) fn presume_inboxes_connected(&mut self) {
+        let agents = self.state.agents.iter().filter(|_| self.uses_chat());
+        let agents: Vec<_> = agents
+            .map(|(key, agent)| (key.clone(), agent.signed_in))
+            .collect();
+        for (key, is_signed_in) in agents {
+            let chats = (
+                key.0.clone(),
+                Subject::ChannelAgent(Medium::Chat, key.1.clone()),
+            );
+            let took_chats = self
+                .state
+                .figures
+                .get(&chats)
+                .is_some_and(|row| row.tally.answered + row.tally.messages_out > 0);
+            if took_chats && let Some(agent) = self.state.agents.get_mut(&key) {
+                agent.inbox.is_assumed = true;
+            } else if is_signed_in {
+                self.set_inbox_connected(&key, true);
+            }
+        }
+    }
+
+    /// An agent who works a chat while their inbox is connected has a client that reports presence.
+    pub(crate) fn end_assumed_inbox(&mut self, key: &TenantKey<AgentId>) {
+        let inbox = self.state.agents.get(key).map(|agent| &agent.inbox);
+        if inbox.is_some_and(|inbox| inbox.is_assumed && inbox.is_connected)
+            && let Some(agent) = self.state.agents.get_mut(key)
+        {
+            agent.inbox.is_assumed = false;
+        }
+    }
+
+    fn set_inbox_connected(&mut self, key: &TenantKey<AgentId>, is_connected: bool) {
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            agent.inbox.is_connected = is_connected;
+            // The review withdraws offers that nobody would see.
+            self.state
+                .batch
+                .conversations
+                .review
+                .extend(agent.inbox.slots.keys());
+        }
+        self.update_agent_lanes(key);
+    }
+
+    fn set_visitor_connected(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: InteractionId,
+        is_connected: bool,
+    ) {
+        let changed =
+            self.state.conversations.get(&id).filter(|row| {
+                row.medium() == Medium::Chat && row.gone_at.is_none() != is_connected
+            });
+        if let Some(mut row) = changed.cloned() {
+            row.gone_at = (!is_connected).then_some(self.state.meta.now);
+            self.conversation_event("interaction.updated", &row, []);
+            self.save_conversation(rows, row);
+        }
+    }
+}

@@ -1,0 +1,430 @@
+//! The follow-up rules of conversations: timeouts, unavailable agents, and offers.
+//!
+//! They look only at what the command has changed. Whatever they leave undone becomes a deadline, so that a restarted
+//! node decides like the others.
+
+use std::mem::take;
+
+use strowger_model::acd::assignment::Precedence;
+use strowger_model::acd::dispatch::{AgentSearch, PoolCursor};
+use strowger_model::acd::explanation::{Exclusion, RoutingExplanation};
+use strowger_model::call::{Offer, SkippedAgent};
+use strowger_model::conversation::{
+    CloseReason, ConversationPhase, ConversationRow, Medium, ReopenCause,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, InteractionId, LegId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::statistics::tally::Fact;
+use strowger_model::time::TimeMs;
+use strowger_state::acd::queues::priority_factors;
+
+use crate::Engine;
+use crate::acd::offer::OfferSubject;
+
+/// How often a conversation that has yielded to a waiting call is tried again.
+const YIELD_MS: u64 = 1_000;
+
+/// A conversation and the agent to offer it to.
+struct Match {
+    precedence: Precedence,
+    id: InteractionId,
+    search: AgentSearch,
+    agent: AgentId,
+}
+
+impl Engine {
+    /// Applies timeouts, and changes of agents and the site. True if a conversation was reviewed.
+    pub(crate) fn review_conversations(&mut self, rows: &mut dyn Rows) -> bool {
+        self.reopen_bounced(rows);
+        let ids = take(&mut self.state.batch.conversations.review);
+        for id in &ids {
+            let Some(mut row) = self.state.conversations.get(id).cloned() else {
+                continue;
+            };
+            row.due.take_if(|due| *due <= self.state.meta.now);
+            let is_orphaned = self.drop_departed_owner(&mut row);
+            self.review_active(rows, &mut row);
+            if row.is_parked() {
+                self.review_parked(rows, &mut row, is_orphaned);
+            }
+            self.review_waiting(rows, &mut row);
+            let is_sooner = self
+                .conversation_deadline(&row)
+                .is_some_and(|due| row.due.is_none_or(|set| due < set));
+            if is_sooner || self.state.conversations.get(id) != Some(&row) {
+                self.save_conversation(rows, row);
+            }
+        }
+        !ids.is_empty()
+    }
+
+    fn review_active(&mut self, rows: &mut dyn Rows, row: &mut ConversationRow) {
+        let Some(agent) = row.agent.clone().filter(|_| row.is_active()) else {
+            return;
+        };
+        let is_present = self
+            .state
+            .agents
+            .get(&(row.tenant.clone(), agent.clone()))
+            .is_some_and(|agent| agent.signed_in)
+            && self
+                .site(&row.tenant)
+                .is_some_and(|site| site.agents.contains_key(&agent));
+        let is_due = self
+            .conversation_deadline(row)
+            .is_some_and(|due| due <= self.state.meta.now);
+        let queue = row.queue.clone();
+        let is_answered = row.awaiting_reply_since().is_none();
+        let can_park = self.has_level(3) && !row.is_live_chat() && !row.customer_left;
+        if is_due || !is_present {
+            row.reopened
+                .take_if(|cause| *cause == ReopenCause::Assigned);
+        }
+        if is_answered && can_park && (is_due || !is_present) {
+            self.release_answered(rows, row, is_due);
+        } else if is_answered && (is_due || !is_present && row.customer_left) {
+            self.close_conversation(rows, row, CloseReason::Idle, None);
+        } else if !is_present {
+            self.enqueue_conversation(rows, row, queue);
+        } else if is_due {
+            self.count_timeout(row, &agent, "no_reply");
+            self.enqueue_conversation(rows, row, queue);
+            self.skip_agent(row, agent);
+        }
+    }
+
+    fn review_waiting(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
+        let now = self.state.meta.now;
+        let Some(visit) = row.queue_entry() else {
+            return;
+        };
+        let Some(spec) = self.queue_spec(&(row.tenant.clone(), row.queue.clone())) else {
+            let queue = row.queue.clone();
+            return self.enqueue_conversation(rows, row, queue);
+        };
+        let step = spec.step_at(now.since(visit.entered_at));
+        let is_working = |agent: &AgentId| {
+            self.conversation_pool(row)
+                .is_some_and(|pool| pool.working.contains(agent))
+        };
+        let is_kept = match row.is_assigned() {
+            true => row.owner.is_some(),
+            false => visit.preferred.as_ref().is_some_and(is_working),
+        };
+        let was_assigned = row.is_assigned();
+        // An offer to an agent who has become unavailable is withdrawn without penalty.
+        let offer = visit.offers.first().cloned().filter(|offer| {
+            self.state
+                .agents
+                .get(&(row.tenant.clone(), offer.agent.clone()))
+                .is_some_and(|agent| {
+                    self.takes_conversations(agent) && self.has_inbox_for(agent, row.medium())
+                })
+        });
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
+            visit.step = step;
+            visit.offers = offer.iter().cloned().collect();
+            visit.meant_until.take_if(|until| *until <= now || !is_kept);
+            for passed in &mut visit.passed_over {
+                passed.until.take_if(|until| *until <= now);
+            }
+        }
+        if was_assigned && !row.is_assigned() {
+            row.reopened = None;
+        }
+        if let Some(Offer { agent, .. }) = offer.filter(|offer| offer.until <= now) {
+            self.count_queue_fact(row, Some(&agent), Fact::Missed);
+            self.count_timeout(row, &agent, "timeout");
+            self.skip_agent(row, agent);
+        }
+        if let Some(queue) = self.conversation_overflow(row, false) {
+            self.enqueue_conversation(rows, row, queue);
+        }
+    }
+
+    /// Unlike missed calls, timeouts do not make an agent Not ready: one who has no desktop must still get calls.
+    fn count_timeout(&mut self, row: &ConversationRow, agent: &AgentId, cause: &str) {
+        self.conversation_event("interaction.missed", row, [("cause", Value::from(cause))]);
+        let max = self
+            .queue_spec(&(row.tenant.clone(), row.queue.clone()))
+            .map_or(0, |spec| spec.missed_max);
+        if let Some(agent) = self
+            .state
+            .agents
+            .get_mut(&(row.tenant.clone(), agent.clone()))
+        {
+            agent.inbox.missed += 1;
+            agent.inbox.away |= max > 0 && agent.inbox.missed >= max;
+        }
+    }
+
+    /// Withdraws the offer, and has the other agents asked before this one.
+    pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
+            visit.offers.clear();
+            if self.has_level(3) {
+                visit.meant_until = None;
+                row.reopened
+                    .take_if(|cause| *cause == ReopenCause::Assigned);
+            }
+            visit.passed_over.retain(|passed| passed.agent != agent);
+            visit.passed_over.push(SkippedAgent {
+                agent,
+                until: Some(self.state.meta.now.plus(limits::REOFFER_MS)),
+            });
+        }
+    }
+
+    /// Offers conversations to the agents whom no call has taken. True if agents may have changed.
+    pub(crate) fn route_conversations(&mut self, rows: &mut dyn Rows) -> bool {
+        if self.state.conversation_index.lanes.is_empty() {
+            return false;
+        }
+        self.release_deferred(rows);
+        let (mut offers, mut yielded) = (0, false);
+        for medium in Medium::ALL {
+            let searches = self.take_lane_searches(medium);
+            while let Some(best) = searches
+                .iter()
+                .filter_map(|search| self.next_match(medium, search, &mut yielded))
+                .max_by_key(|found| found.precedence)
+            {
+                if offers == limits::CONVERSATION_BATCH {
+                    self.route_later(limits::CONVERSATION_BATCH_MS);
+                    break;
+                }
+                self.offer_conversation(rows, best);
+                offers += 1;
+            }
+            // An offer makes no other match possible.
+            self.take_lane_searches(medium);
+        }
+        if yielded {
+            self.route_later(YIELD_MS);
+        }
+        offers > 0
+    }
+
+    /// Rounding merges the deadlines of many commands into one.
+    fn route_later(&mut self, within_ms: u64) {
+        self.state.set_deadline(
+            TimeMs((self.state.meta.now.0 / within_ms + 1) * within_ms),
+            Deadline::ConversationRouting,
+        );
+    }
+
+    fn release_deferred(&mut self, rows: &mut dyn Rows) {
+        let groups = self.state.conversation_index.deferred.values();
+        let admitted = groups.filter(|ids| {
+            ids.first()
+                .and_then(|id| self.admitting_queue(self.state.conversations.get(id)?))
+                .is_some()
+        });
+        let ids: Vec<InteractionId> = admitted
+            .flatten()
+            .take(limits::CONVERSATION_BATCH)
+            .copied()
+            .collect();
+        if ids.len() == limits::CONVERSATION_BATCH {
+            self.route_later(limits::CONVERSATION_BATCH_MS);
+        }
+        for id in ids {
+            let Some(mut row) = self.state.conversations.get(&id).cloned() else {
+                continue;
+            };
+            let queue = row.queue.clone();
+            self.enqueue_conversation(rows, &mut row, queue);
+            self.save_conversation(rows, row);
+        }
+    }
+
+    /// The first conversation of a search that an agent can take.
+    fn next_match(
+        &self,
+        medium: Medium,
+        search: &AgentSearch,
+        yielded: &mut bool,
+    ) -> Option<Match> {
+        let (lane, scan) = (
+            self.state.conversation_index.lanes.get(&medium)?,
+            self.pool_scan(),
+        );
+        let mut cursor = PoolCursor::Start;
+        loop {
+            let (precedence, seeker, next) = lane.next_caller(search, cursor, scan)?;
+            let row = self.state.conversations.get(&InteractionId(seeker.0))?;
+            let mut waits_for_call = false;
+            // Overlapping chats would otherwise keep an agent from a waiting call for ever.
+            let mut is_free = |agent: &&AgentId| {
+                let yields = row.is_blocking()
+                    && self
+                        .state
+                        .dispatch
+                        .top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
+                        > Some(precedence);
+                waits_for_call |= yields;
+                !yields
+            };
+            let agent = match search {
+                AgentSearch::Agent(key) => {
+                    Some(lane.presence(key)?.ready.as_ref().map(|_| &key.1)?).filter(&mut is_free)
+                }
+                AgentSearch::Pool(id) => self
+                    .eligible_agents(
+                        lane.pool(*id).filter(|pool| !pool.ready.is_empty())?,
+                        seeker,
+                    )
+                    .find(&mut is_free),
+            };
+            if let Some(agent) = agent {
+                return Some(Match {
+                    precedence,
+                    id: row.id,
+                    search: search.clone(),
+                    agent: agent.clone(),
+                });
+            }
+            if waits_for_call {
+                *yielded = true;
+                return None;
+            }
+            cursor = next;
+        }
+    }
+
+    fn offer_conversation(&mut self, rows: &mut dyn Rows, found: Match) {
+        let Some(mut row) = self.state.conversations.get(&found.id).cloned() else {
+            return;
+        };
+        let (now, number) = (self.state.meta.now, self.mint_id());
+        if let Some(mut explanation) = self.explain_match(&row, &found) {
+            explanation.leg = LegId(number);
+            self.writer(rows)
+                .put(Table::Explanation, &explanation.key(), &explanation);
+        }
+        if let Some(agent) = self
+            .state
+            .agents
+            .get_mut(&(row.tenant.clone(), found.agent.clone()))
+        {
+            (agent.inbox.offered_at, agent.inbox.last_offer) = (now, number);
+        }
+        let (accept_ms, auto_accept) = {
+            let settings = self.conversation_settings(&row);
+            (settings.accept_ms, settings.auto_accept)
+        };
+        if let ConversationPhase::Waiting(visit) = &mut row.phase {
+            // An assignment outlasts an offer that a call interrupts.
+            if row.reopened != Some(ReopenCause::Assigned) {
+                visit.meant_until = None;
+            }
+            visit.offers.push(Offer {
+                agent: found.agent.clone(),
+                until: now.plus(accept_ms),
+            });
+        }
+        self.count_queue_fact(&mut row, Some(&found.agent), Fact::Offered);
+        self.conversation_event("interaction.offered", &row, []);
+        if auto_accept {
+            self.activate_conversation(rows, &mut row, found.agent);
+        }
+        self.save_conversation(rows, row);
+    }
+
+    /// The ACD's explanation, with the figures and exclusions of this channel.
+    fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<RoutingExplanation> {
+        let (visit, queue, pool) = (
+            row.queue_entry()?,
+            (row.tenant.clone(), row.queue.clone()),
+            self.conversation_pool(row)?,
+        );
+        let wish = OfferSubject {
+            seeker: row.routing_id(),
+            claim: priority_factors(visit, self.queue_spec(&queue)?),
+            queue,
+            step: visit.step,
+            priority: visit.priority,
+        };
+        let mut why = self.explain_assignment(
+            pool,
+            row.routing_id(),
+            &wish,
+            &found.search,
+            std::slice::from_ref(&found.agent),
+        )?;
+        for candidate in &mut why.candidates {
+            let inbox = &self
+                .state
+                .agents
+                .get(&(row.tenant.clone(), candidate.agent.clone()))?
+                .inbox;
+            if inbox.last_offer > 0 {
+                candidate.idle_ms = self.state.meta.now.since(inbox.offered_at);
+            }
+            (candidate.calls, candidate.talk_ms, candidate.last_offer) =
+                (inbox.accepted, inbox.handle_ms, inbox.last_offer);
+        }
+        why.excluded
+            .retain(|(_, reason)| matches!(reason, Exclusion::Missed | Exclusion::Skills));
+        for id in pool
+            .members
+            .iter()
+            .take(limits::EXPLAINED_AGENTS)
+            .filter(|id| **id != found.agent && visit.missed_by(id).is_none())
+        {
+            let key = (row.tenant.clone(), id.clone());
+            let agent = self.state.agents.get(&key)?;
+            let reason = match self
+                .lane_presence(&key, row.medium())
+                .and_then(|presence| presence.ready)
+            {
+                Some(_) if why.meant => Exclusion::Meant,
+                Some(_) => continue,
+                None if agent.signed_in && !self.has_inbox_for(agent, row.medium()) => {
+                    Exclusion::NoInbox
+                }
+                None if self.takes_conversations(agent) => Exclusion::Capacity,
+                None if agent.signed_in && agent.inbox.away => Exclusion::Away,
+                None => Exclusion::State(self.agent_state(agent)),
+            };
+            why.excluded.push((id.clone(), reason));
+        }
+        why.truncate();
+        Some(why)
+    }
+
+    /// The last rule: sends what other rules have queued, does housekeeping, and schedules unfinished routing.
+    pub(crate) fn finish_conversations(&mut self, rows: &mut dyn Rows) {
+        for (tenant, outbound) in take(&mut self.state.batch.conversations.outbound) {
+            let account = outbound.account.clone();
+            if let Err(refusal) = self.start_conversation(rows, &tenant, outbound) {
+                self.event(
+                    "interaction.rejected",
+                    account,
+                    [("why", Value::from(refusal.to_string()))],
+                );
+            }
+        }
+        self.reopen_bounced(rows);
+        for tenant in take(&mut self.state.batch.conversations.backfill) {
+            self.backfill_emails(rows, tenant);
+        }
+        if take(&mut self.state.batch.conversations.prune) {
+            self.prune_conversations(rows);
+        }
+        for id in take(&mut self.state.batch.conversations.review) {
+            self.state.set_deadline(
+                self.state.meta.now.plus(limits::CONVERSATION_BATCH_MS),
+                Deadline::Conversation(id),
+            );
+        }
+        for medium in Medium::ALL {
+            if !self.take_lane_searches(medium).is_empty() {
+                self.route_later(limits::CONVERSATION_BATCH_MS);
+            }
+        }
+    }
+}

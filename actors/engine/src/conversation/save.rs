@@ -1,0 +1,303 @@
+//! Stores a conversation, and keeps its agent's inbox, its deadline and the indexes in step. Also its events and counters.
+
+use strowger_model::conversation::read::closed_conversation;
+use strowger_model::conversation::{
+    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, MessageId,
+    WakeTopic, keys,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AccountId, AgentId, InteractionId, TenantId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::time::TimeMs;
+use strowger_state::Wake;
+
+use crate::Engine;
+
+impl Engine {
+    /// A copy of an open or closed conversation.
+    pub(crate) fn load_conversation(
+        &self,
+        rows: &dyn Rows,
+        id: InteractionId,
+    ) -> Option<ConversationRow> {
+        self.state
+            .conversations
+            .get(&id)
+            .cloned()
+            .or_else(|| closed_conversation(rows, id))
+    }
+
+    pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
+        row.revision += 1;
+        self.set_closed_baseline(&mut row);
+        // A deadline that moves later stays, and is renewed when it fires. So most messages write no timer.
+        let pending = row.due.filter(|due| *due > self.state.meta.now);
+        row.due = self
+            .conversation_deadline(&row)
+            .map(|due| pending.map_or(due, |pending| pending.min(due)));
+        self.replace_conversation(rows, row.id, Some(row));
+    }
+
+    /// Overwrites a closed row in place, because an erasure's receipt counts every deleted row.
+    pub(crate) fn save_redacted_conversation(&mut self, rows: &mut dyn Rows, row: ConversationRow) {
+        match row.closed() {
+            Some(_) => {
+                self.writer(rows)
+                    .put(Table::ClosedConversation, &keys::closed(row.id), &row)
+            }
+            None => self.save_conversation(rows, row),
+        }
+    }
+
+    /// Replaces a conversation's row, or removes it.
+    pub(crate) fn replace_conversation(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: InteractionId,
+        new: Option<ConversationRow>,
+    ) {
+        let old = self.state.conversations.remove(&id);
+        if let Some(old) = &old {
+            self.state.conversation_index.remove(old);
+        } else if let Some(closed) = closed_conversation(rows, id)
+            && let Some((at, _)) = closed.closed()
+        {
+            let mut writer = self.writer(rows);
+            writer.delete(Table::ClosedConversation, &keys::closed(id));
+            writer.delete(Table::ConversationIndex, &keys::expiry(&closed, at));
+        }
+        let (before, after) = (
+            old.as_ref().and_then(|row| row.due),
+            new.as_ref().and_then(|row| row.due),
+        );
+        if let Some(due) = before.filter(|_| before != after) {
+            self.cancel_deadline(due, Deadline::Conversation(id));
+        }
+        if let Some(due) = after {
+            self.state.set_deadline(due, Deadline::Conversation(id));
+        }
+        if let Some(row) = new.as_ref().or(old.as_ref()) {
+            let lane = self.state.conversation_index.lanes.get(&row.medium());
+            let seeker = new
+                .as_ref()
+                .zip(lane)
+                .and_then(|(new, lane)| self.lane_routing_request(new, lane));
+            if let Some(lane) = self.state.conversation_index.lanes.get_mut(&row.medium()) {
+                lane.update_request(row.routing_id(), seeker);
+            }
+            let holders = [&old, &new].map(|row| row.as_ref().and_then(ConversationRow::assignee));
+            for agent in holders.into_iter().flatten() {
+                self.set_inbox_slot(row, agent, holders[1] == Some(agent));
+            }
+        }
+        for owner in old.iter().chain(&new).filter_map(ConversationRow::owner_id) {
+            let topic = WakeTopic::Inbox(owner.clone());
+            self.state.batch.wakes.push(Wake::Conversation(topic));
+        }
+        self.state
+            .batch
+            .wakes
+            .push(Wake::Conversation(WakeTopic::Conversation(id)));
+        let Some(row) = new else { return };
+        if let Some((at, _)) = row.closed() {
+            let mut writer = self.writer(rows);
+            writer.put(Table::ClosedConversation, &keys::closed(id), &row);
+            writer.put_bytes(
+                Table::ConversationIndex,
+                &keys::expiry(&row, at),
+                Vec::new(),
+            );
+        } else {
+            self.state.conversation_index.insert(&row);
+            self.state.conversations.insert(row);
+        }
+    }
+
+    fn set_closed_baseline(&self, row: &mut ConversationRow) {
+        if row.unanswered_since.is_none() || row.first_response_ms.is_some() {
+            row.counts.closed_baseline = None;
+        } else if row.counts.closed_baseline.is_none() && self.has_level(3) {
+            row.counts.closed_baseline = self
+                .account_spec(&row.tenant, &row.account)
+                .and_then(|spec| {
+                    self.state
+                        .hours
+                        .get(&(row.tenant.clone(), spec.hours.clone()?))
+                })
+                .map(|hours| {
+                    (
+                        hours.times.name.clone(),
+                        hours.closed.total_at(self.state.meta.now),
+                    )
+                });
+        }
+    }
+
+    fn set_inbox_slot(&mut self, row: &ConversationRow, agent: &AgentId, holds: bool) {
+        self.state
+            .batch
+            .wakes
+            .push(Wake::Conversation(WakeTopic::Inbox(agent.clone())));
+        let key = (row.tenant.clone(), agent.clone());
+        let slot = holds.then_some(InboxSlot {
+            medium: row.medium(),
+            blocks_calls: row.is_blocking(),
+        });
+        if self
+            .state
+            .agents
+            .get(&key)
+            .is_none_or(|agent| agent.inbox.slots.get(&row.id) == slot.as_ref())
+        {
+            return;
+        }
+        if let Some(agent) = self.state.agents.get_mut(&key) {
+            match slot {
+                Some(slot) => agent.inbox.slots.insert(row.id, slot),
+                None => agent.inbox.slots.remove(&row.id),
+            };
+        }
+        self.update_agent_lanes(&key);
+    }
+
+    /// When a conversation next needs a review.
+    pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
+        match &row.phase {
+            ConversationPhase::Deferred | ConversationPhase::Closed(..) => None,
+            ConversationPhase::Snoozed(until) => Some(*until),
+            ConversationPhase::Pending(since) => {
+                let timeout = self.conversation_settings(row).pending_ms;
+                Some(
+                    row.updated_at
+                        .max(*since)
+                        .plus(timeout.unwrap_or(limits::PENDING_MS)),
+                )
+            }
+            ConversationPhase::Active(accepted) => {
+                let settings = self.conversation_settings(row);
+                let (from, timeout) = match row.awaiting_reply_since() {
+                    Some(since) => (since.max(*accepted), settings.reply_ms),
+                    None => (row.updated_at, settings.idle_ms),
+                };
+                (timeout > 0).then(|| from.plus(timeout))
+            }
+            ConversationPhase::Waiting(visit) => {
+                let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
+                let waits = spec
+                    .relax
+                    .iter()
+                    .map(|step| step.after_ms)
+                    .chain(spec.treatment.max_wait.as_ref().map(|(ms, _)| *ms));
+                // A threshold in the past counts until its review, which clears `row.due`.
+                let waits = waits.map(|ms| visit.entered_at.plus(ms)).filter(|due| {
+                    *due > self.state.meta.now || row.due.is_some_and(|set| set <= *due)
+                });
+                let offers = visit.offers.iter().map(|offer| offer.until);
+                let passed = visit.passed_over.iter().filter_map(|passed| passed.until);
+                waits
+                    .chain(offers)
+                    .chain(passed)
+                    .chain(visit.meant_until)
+                    .min()
+            }
+        }
+    }
+
+    /// The row of an account, created on first use.
+    pub(crate) fn account_row(&mut self, tenant: &TenantId, id: &AccountId) -> &mut AccountRow {
+        let key = (tenant.clone(), id.clone());
+        let new = || AccountRow {
+            tenant: tenant.clone(),
+            id: id.clone(),
+            cursor: None,
+            is_rewound: false,
+            is_probing: false,
+            mail_import: None,
+            outbox: 0,
+            next_due: None,
+            problems: 0,
+            attachment_bytes: 0,
+        };
+        if !self
+            .state
+            .conversation_index
+            .lanes
+            .contains_key(&id.medium())
+        {
+            self.state.accounts.get_or_insert_with(&key, new);
+            self.rebuild_lanes();
+        }
+        self.state.accounts.get_or_insert_with(&key, new)
+    }
+
+    /// Makes an external id lead to a message.
+    pub(crate) fn put_alias(&mut self, rows: &mut dyn Rows, alias: &[u8], id: MessageId) {
+        let mut writer = self.writer(rows);
+        writer.put(Table::ConversationIndex, alias, &id);
+        writer.put_bytes(
+            Table::ConversationIndex,
+            &[keys::aliases_of(id.conversation).as_slice(), alias].concat(),
+            Vec::new(),
+        );
+    }
+
+    pub(crate) fn message_reply(&self, message: MessageId, duplicate: bool) -> ConversationReply {
+        ConversationReply {
+            index: self.state.meta.index,
+            message,
+            duplicate,
+            ..ConversationReply::default()
+        }
+    }
+
+    /// Events carry no text or address, so they need neither masking nor erasure.
+    pub(crate) fn conversation_event(
+        &mut self,
+        kind: &str,
+        row: &ConversationRow,
+        more: impl IntoIterator<Item = (&'static str, Value)>,
+    ) {
+        let owner = row
+            .owner_id()
+            .filter(|_| row.is_parked() || row.is_assigned());
+        let agent = row
+            .assignee()
+            .or(owner)
+            .or(row.closed().and(row.agent.as_ref()));
+        let fields = [
+            ("channel", Value::from(row.medium().as_str())),
+            ("account", row.account.as_str().into()),
+            ("queue", row.queue.as_str().into()),
+            ("agent", agent.map(AgentId::as_str).into()),
+            (
+                "client",
+                row.client.as_ref().map(|client| client.as_str()).into(),
+            ),
+        ];
+        self.event(kind, row.id, fields.into_iter().chain(more));
+    }
+
+    /// Counts for a conversation's queue, and for an agent.
+    pub(crate) fn count_conversation(
+        &mut self,
+        row: &ConversationRow,
+        agent: Option<&AgentId>,
+        change: impl Fn(&mut StatsCounters),
+    ) {
+        for subject in stats_subjects(row, agent) {
+            self.count_with((row.tenant.clone(), subject), &change);
+        }
+    }
+}
+
+pub(super) fn stats_subjects(row: &ConversationRow, agent: Option<&AgentId>) -> Vec<Subject> {
+    let queue = (!row.queue.as_str().is_empty())
+        .then(|| Subject::ChannelQueue(row.medium(), row.queue.clone()));
+    queue
+        .into_iter()
+        .chain(agent.map(|agent| Subject::ChannelAgent(row.medium(), agent.clone())))
+        .collect()
+}

@@ -1,0 +1,165 @@
+//! E-mail that some recipients did not get: rejections, bounces and corrected addresses.
+
+use strowger_model::command::Rejection;
+use strowger_model::conversation::keys::{self, AliasKind};
+use strowger_model::conversation::{
+    ConversationRow, FailedRecipient, Medium, MessageId, MessageStatus, is_same_address,
+    participants, read,
+};
+use strowger_model::crm::Direction;
+use strowger_model::ids::{AccountId, TenantKey};
+use strowger_model::limits;
+use strowger_model::ports::Rows;
+
+use crate::Engine;
+
+impl Engine {
+    /// Records that the server accepted a message for all but these recipients. The attempt is settled afterwards.
+    pub(crate) fn record_rejected(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &TenantKey<AccountId>,
+        id: MessageId,
+        (ids, rejected): (Vec<String>, Vec<FailedRecipient>),
+    ) -> Result<(), Rejection> {
+        let (row, message) = self.load_message(rows, account, id)?;
+        if message.due.is_none() && message.status != MessageStatus::Unknown {
+            return Ok(());
+        }
+        for part in &ids {
+            self.put_alias(
+                rows,
+                &keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part),
+                id,
+            );
+        }
+        if message.undelivered.is_empty() {
+            self.count_conversation(&row, None, |tally| tally.message_parts += 1);
+        }
+        self.update_message(rows, &row, message, |message| {
+            message.undelivered = rejected
+        });
+        self.save_conversation(rows, row);
+        Ok(())
+    }
+
+    /// Records the bounces of some recipients. A repeated report changes nothing.
+    pub(crate) fn record_bounced(
+        &mut self,
+        rows: &mut dyn Rows,
+        account: &TenantKey<AccountId>,
+        id: MessageId,
+        mut bounced: Vec<FailedRecipient>,
+    ) -> Result<(), Rejection> {
+        let (row, message) = self.load_message(rows, account, id)?;
+        let known = &message.undelivered;
+        bounced.retain(|new| {
+            !known
+                .iter()
+                .any(|one| is_same_address(&one.address, &new.address))
+        });
+        bounced.truncate(limits::MAIL_RECIPIENTS.saturating_sub(known.len()));
+        if bounced.is_empty()
+            || matches!(
+                message.status,
+                MessageStatus::Received | MessageStatus::SetAside
+            )
+        {
+            return Ok(());
+        }
+        self.update_message(rows, &row, message, |message| {
+            message.undelivered.extend(bounced);
+            message.error = Some(FailedRecipient::summary(&message.undelivered));
+            (message.status, message.due, message.dismissed) = (MessageStatus::Failed, None, false);
+        });
+        self.save_conversation(rows, row);
+        Ok(())
+    }
+
+    /// Replaces a recipient of a failed e-mail. If that is the customer, later replies go to the new address too.
+    pub(crate) fn correct_recipient(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &mut ConversationRow,
+        seq: u32,
+        (replaces, to): (Option<String>, String),
+    ) -> Result<(), Rejection> {
+        let id = MessageId {
+            conversation: row.id,
+            seq,
+        };
+        let message =
+            read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
+        let refusal = |why: &str| Rejection::Conflict(format!("message {id} {why}"));
+        if row.medium() != Medium::Email
+            || !matches!(
+                message.status,
+                MessageStatus::Failed | MessageStatus::Unknown
+            )
+        {
+            return Err(refusal("is not a failed e-mail"));
+        }
+        self.check_outbox(row)?;
+        let mut envelope = participants::envelope_of(row, &message);
+        let mut failed: Vec<&String> = message.undelivered.iter().map(|one| &one.address).collect();
+        if failed.is_empty() {
+            failed.extend(envelope.recipients());
+        }
+        failed.retain(|one| {
+            replaces
+                .as_ref()
+                .is_none_or(|old| is_same_address(one, old))
+        });
+        let old = match failed.as_slice() {
+            [old] => String::clone(old),
+            [] => return Err(refusal("has no such undelivered recipient")),
+            _ => {
+                return Err(refusal(
+                    "has several undelivered recipients; name one in `replaces`",
+                ));
+            }
+        };
+        if envelope.is_side && row.is_customer_address(&to) {
+            return Err(refusal(
+                "belongs to a side thread, and cannot be resent to the customer",
+            ));
+        }
+        for one in envelope
+            .to
+            .iter_mut()
+            .chain(&mut envelope.cc)
+            .filter(|one| is_same_address(one, &old))
+        {
+            one.clone_from(&to);
+        }
+        // A bounce may name a recipient's forwarding target instead of the recipient.
+        envelope.cc.push(to.clone());
+        envelope.dedup();
+        self.check_recipients(row, &envelope)?;
+        if is_same_address(&old, &row.party.address) && !is_same_address(&old, &to) {
+            // An erasure of the address that the customer wrote from must still find the conversation.
+            if row.direction == Direction::In && row.party.claimed.is_empty() {
+                row.party.claimed.clone_from(&old);
+            }
+            row.party.address.clone_from(&to);
+            self.put_alias(
+                rows,
+                &keys::alias(AliasKind::Address, (&row.tenant, &row.account, &to), ""),
+                id,
+            );
+            self.identify_party(rows, row);
+            self.conversation_event("interaction.updated", row, []);
+        }
+        self.update_message(rows, row, message, |message| {
+            *message.content.envelope = envelope;
+            for one in message
+                .undelivered
+                .iter_mut()
+                .filter(|one| one.address == old)
+            {
+                one.address.clone_from(&to);
+            }
+        });
+        Ok(())
+    }
+}

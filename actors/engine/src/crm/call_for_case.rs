@@ -1,0 +1,108 @@
+//! An agent calls the customer who waits for a case.
+//!
+//! One commit begins the call and notes it on the case, so the case has each call about it, whichever node dies. The
+//! agent's phone rings first, while the screen shows the customer. When the two have talked, the promise to call is kept.
+
+use strowger_model::call::Caller;
+use strowger_model::command::{Dial, Rejection, Reply};
+use strowger_model::crm::case::{CaseChange, CaseEdit, read_case};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{AgentId, CaseId, TenantId, TenantKey};
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::Rows;
+use strowger_state::pbx::station::unknown_agent;
+
+use crate::Engine;
+use crate::crm::customers::set_call_customer;
+
+impl Engine {
+    /// Begins a call of an agent to the customer of a case.
+    pub(crate) fn call_for_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &TenantKey<AgentId>,
+        id: CaseId,
+    ) -> Result<Reply, Rejection> {
+        self.check_signed_in(key)?;
+        let (tenant, agent) = key;
+        let row = self
+            .state
+            .agents
+            .get(key)
+            .ok_or_else(|| unknown_agent(key))?;
+        let answers = !row.seated_by_other;
+        let extension = row.extension.clone().ok_or_else(|| {
+            let what = format!("agent {agent} works at no extension, which is needed to call");
+            Rejection::Conflict(what)
+        })?;
+        // The key was pressed twice, or a request was sent again.
+        if self.has_other_call(&(tenant.clone(), extension.clone()), None) {
+            return Err(Rejection::Conflict(format!("agent {agent} has a call")));
+        }
+        let case =
+            read_case(rows, tenant, id).ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let customer = case.content.customer.as_ref();
+        let customer = customer.and_then(|customer| read_customer(rows, tenant, customer));
+        let main = customer
+            .as_ref()
+            .and_then(|customer| customer.profile.numbers.first().copied());
+        let number = case.content.number.or(main).ok_or_else(|| {
+            let what = format!("no number is known of the customer who waits for {id}");
+            Rejection::Conflict(what)
+        })?;
+        let wish = Dial {
+            called: Some(number),
+            auto_answer: answers,
+            ..Dial::new(extension, self.way_outside(tenant, number)?)
+        };
+        let (call, leg) = self.begin_dial(rows, tenant.clone(), wish, self.pick_anchor())?;
+        let site = self.site(tenant).cloned();
+        let known = self
+            .state
+            .calls
+            .get(&call)
+            .and_then(|row| row.customer.clone());
+        if let Some(customer) = customer.as_ref().map(|one| &one.profile.id)
+            && known.as_ref() != Some(customer)
+        {
+            let customer = Value::from(customer.as_str());
+            self.event("call.customer", call, [("customer", customer)]);
+        }
+        if let Some((row, site)) = self.state.calls.get_mut(&call).zip(site) {
+            // Others may have the same number.
+            if let Some(customer) = &customer {
+                set_call_customer(row, &site, customer);
+            }
+            let client = case.content.client.as_ref();
+            if let Some(client) = client.filter(|client| site.clients.contains_key(*client)) {
+                row.client = Some(client.clone());
+            }
+            row.case = Some(id);
+        }
+        let noted = CaseEdit {
+            case: id,
+            call: Some(call),
+            ..CaseEdit::default()
+        };
+        // The call has begun, so nothing is refused any more.
+        if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(noted)) {
+            self.store_case(rows, planned, self.written_by());
+        }
+        Ok(Reply::Call { call, leg })
+    }
+
+    /// The number as a phone of the house dials it.
+    fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
+        let party = Caller {
+            number: number.to_string(),
+            e164: Some(number),
+            ..Caller::default()
+        };
+        let way = self.callback_dial_string(tenant, &party);
+        way.ok_or_else(|| {
+            let what = format!("no route of the site leads to {number}, or it is closed");
+            Rejection::Conflict(what)
+        })
+    }
+}

@@ -1,0 +1,123 @@
+//! Calls that were promised for cases. If the kind of a case names a campaign, such a call is a task there, so that
+//! somebody makes it in time. Otherwise only the owner of the case is told of the time.
+//!
+//! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
+//! the task is noted on the case, with the time of the next one.
+
+use strowger_model::crm::case::{Case, CaseEffect, CaseOwner, CaseTrigger};
+use strowger_model::limits;
+use strowger_model::outbound::task::{NewTask, Task, keys, tasks_by_index};
+use strowger_model::ports::Rows;
+
+use crate::Engine;
+
+impl Engine {
+    /// The task for the call that was promised for a case; `None` if there is none, or the owner calls without one.
+    fn promised_call(&self, case: &Case) -> Option<NewTask> {
+        let content = &case.content;
+        let due = content.call_back.filter(|_| case.is_open())?;
+        let kind = self.site(&case.tenant)?.case_kind(&content.kind)?;
+        let agent = match &content.owner {
+            Some(CaseOwner::Agent(agent)) => Some(agent.clone()),
+            Some(CaseOwner::Team(_) | CaseOwner::Queue(_)) | None => None,
+        };
+        Some(NewTask {
+            campaign: kind.campaign.clone()?,
+            customer: content.customer.clone(),
+            number: content.number,
+            due: Some(due),
+            case: Some(case.id),
+            agent,
+            why: content.subject.clone(),
+            data: Default::default(),
+        })
+    }
+
+    /// Brings the task of a case in line with the case, which is new or has changed.
+    pub(crate) fn sync_case_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Case>,
+        after: &Case,
+    ) {
+        if let Some(before) = before {
+            self.end_outdated_tasks(rows, before, after);
+        }
+        let old = before.and_then(|before| self.promised_call(before));
+        let new = self.promised_call(after);
+        let is_closed = before.is_some_and(Case::is_open) && !after.is_open();
+        if old == new && !is_closed {
+            return;
+        }
+        let party = |wish: &NewTask| (wish.campaign.clone(), wish.customer.clone(), wish.number);
+        let is_withdrawn = old.is_some() && old.as_ref().map(party) != new.as_ref().map(party);
+        if is_closed || is_withdrawn {
+            let why = if is_closed {
+                "the case is closed"
+            } else {
+                "the case does not promise this call any more"
+            };
+            let list = keys::by_case(&after.tenant, after.id);
+            for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
+                if is_closed || !self.is_action_task(&task) {
+                    self.end_task(rows, task, why.to_owned());
+                }
+            }
+        }
+        if let Some(new) = new {
+            // The customer may be among the opt-outs. Then the owner is told of the time all the same.
+            let _ = self.add_task(rows, &after.tenant, new);
+        }
+    }
+
+    /// Ends the action tasks whose trigger this change has reversed, or that would call the wrong customer.
+    fn end_outdated_tasks(&mut self, rows: &mut dyn Rows, before: &Case, after: &Case) {
+        use CaseTrigger::{AppointmentReminder, Booked, Cancelled, Closed, NoShow, Waiting};
+
+        let (old, new) = (&before.content, &after.content);
+        let is_moved =
+            before.appointment().is_some() && before.appointment() != after.appointment();
+        let is_reassigned = old.customer.is_some() && old.customer != new.customer;
+        if !self.has_level(3) || !(is_moved || is_reassigned || old.state != new.state) {
+            return;
+        }
+        let list = keys::by_case(&after.tenant, after.id);
+        for task in tasks_by_index(rows, &after.tenant, (&list, None), limits::TASKS_OF_ONE) {
+            let trigger = self
+                .site(&after.tenant)
+                .and_then(|site| site.case_kind(&new.kind)?.root_trigger(&task.why));
+            let is_for_appointment = task.data.appointment.is_some()
+                || matches!(
+                    trigger,
+                    Some(Booked | AppointmentReminder | Cancelled | NoShow)
+                );
+            let why = match trigger {
+                _ if is_moved && is_for_appointment => "the appointment has changed",
+                Some(_) if is_reassigned => "the case has another customer",
+                Some(Closed | Waiting) if old.state != new.state => "the case's state has changed",
+                _ => continue,
+            };
+            self.end_task(rows, task, why.to_owned());
+        }
+    }
+
+    /// True if another task stands for the next call that was promised for the case of this one.
+    pub(crate) fn has_other_case_task(&self, rows: &dyn Rows, task: &Task) -> bool {
+        let Some(case) = task.case else {
+            return false;
+        };
+        let list = keys::by_case(&task.tenant, case);
+        let all = tasks_by_index(rows, &task.tenant, (&list, None), limits::TASKS_OF_ONE);
+        let mut others = all.iter().filter(|other| other.id != task.id);
+        others.any(|other| other.state.is_open() && !self.is_action_task(other))
+    }
+
+    /// True if an action added the task, which then has no bearing on a promised callback.
+    pub(crate) fn is_action_task(&self, task: &Task) -> bool {
+        self.site(&task.tenant).is_some_and(|site| {
+            let effect = CaseEffect::Task(task.campaign.clone());
+            site.case_actions()
+                .any(|action| action.effect == effect && action.name == task.why)
+        })
+    }
+}

@@ -1,0 +1,815 @@
+//! Cases: opening, changing and removing them.
+//!
+//! A change is planned first, and only then written: so it can be a part of a command that does everything or
+//! nothing. Invariants: each case has the rows that [`index_rows`] names, and the sum of its kind counts it; a
+//! deadline stands at the first date of each kind.
+
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::case::{
+    Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress,
+    CaseSearch, CaseSpec, CaseState, CaseStep, CaseStepTarget, NOBODY, NewCase, SlaDuration,
+    case_key, find_cases, first_due, index_rows, next_timer, read_case,
+};
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::crm::{Customer, Direction, HistorySubject, WrittenBy, field};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{
+    AgentId, CallId, CaseId, ClientName, CustomerId, HoursName, QueueName, TenantId,
+};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::task::Task;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+use crate::desktop::outcomes::check_text;
+
+/// A case as it will be, with the one that it replaces. Nothing refuses it any more.
+pub(crate) struct PlannedCase {
+    pub(super) before: Option<Case>,
+    pub(super) after: Case,
+}
+
+impl PlannedCase {
+    /// Makes one note of the new one and one that it goes on with: notes are saved while they are typed, and sent again
+    /// if no answer comes. The other one was written since this time, by the same writer or by this agent.
+    pub(crate) fn merge_note(&mut self, since: TimeMs, agent: Option<&AgentId>) {
+        let known = self.before.as_ref().map_or(0, |before| before.notes.len());
+        if self.after.notes.len() <= known {
+            return;
+        }
+        let Some(new) = self.after.notes.pop() else {
+            return;
+        };
+        let goes_on = |note: &CaseNote| {
+            let is_agents = agent.is_some_and(|agent| note.by.as_deref() == Some(agent.as_str()));
+            let is_own = note.at >= since && (note.by == new.by || is_agents);
+            is_own && (new.text.starts_with(&note.text) || note.text.starts_with(&new.text))
+        };
+        let place = self.after.notes.iter().position(goes_on);
+        match place.and_then(|place| self.after.notes.get_mut(place)) {
+            Some(note) if note.text.len() < new.text.len() => note.text = new.text,
+            Some(_) => {}
+            None => self.after.notes.push(new),
+        }
+    }
+}
+
+/// The facts of a call that its cases take over, or the lead that an agent writes down.
+#[derive(Default)]
+pub(crate) struct CaseCallContext {
+    pub(crate) customer: Option<CustomerId>,
+    pub(crate) number: Option<E164>,
+    pub(crate) client: Option<ClientName>,
+    pub(crate) queue: Option<QueueName>,
+    /// The caller has proved the number, or was called there.
+    pub(crate) is_proven: bool,
+}
+
+/// Refuses a date that is over already.
+fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection> {
+    if date.is_some_and(|date| date <= now) {
+        return Err(Rejection::Conflict(format!("{what} is over already")));
+    }
+    Ok(())
+}
+
+/// Refuses a second import of the same case.
+fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
+    let Some(id) = &new.external_id else {
+        return Ok(());
+    };
+    if id.len() > limits::LABEL_BYTES || id.contains(char::is_control) {
+        let what = format!(
+            "the external ID must be one line of at most {} bytes",
+            limits::LABEL_BYTES
+        );
+        return Err(Rejection::Conflict(what));
+    }
+    let search = CaseSearch {
+        lists: vec![CaseList::External(id.clone())],
+        most: 1,
+        look_at: usize::MAX,
+        ..CaseSearch::default()
+    };
+    let is_same = |old: &Case| {
+        old.content.kind == new.content.kind && old.content.client == new.content.client
+    };
+    let found = find_cases(rows, &new.tenant, &search, is_same).cases;
+    found.first().map_or(Ok(()), |old| {
+        Err(Rejection::Conflict(format!(
+            "already imported as {}",
+            old.id
+        )))
+    })
+}
+
+impl Engine {
+    /// Opens or changes a case.
+    pub(crate) fn change_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        change: CaseChange,
+    ) -> Result<Reply, Rejection> {
+        let skips_actions = matches!(&change, CaseChange::Open(new) if new.skip_actions);
+        let planned = self.plan_case(rows, tenant, change)?;
+        let is_history = planned.before.is_none() && !planned.after.is_open();
+        let (id, version) = self.write_case(rows, planned, self.written_by());
+        if skips_actions || is_history {
+            self.state
+                .batch
+                .case_actions
+                .queue
+                .retain(|(_, case, _)| *case != id);
+        }
+        Ok(Reply::Case { id, version })
+    }
+
+    /// Removes a case with its history.
+    pub(crate) fn delete_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: CaseId,
+    ) -> Result<Reply, Rejection> {
+        let known = read_case(rows, tenant, id);
+        let known = known.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        self.remove_case(rows, &known);
+        self.mark_case_customer_dirty(&known);
+        Ok(Reply::Done)
+    }
+
+    /// The customer for whom a case is may belong to other segments now.
+    pub(crate) fn mark_case_customer_dirty(&mut self, case: &Case) {
+        if let Some(customer) = &case.content.customer {
+            self.mark_customer_dirty(&case.tenant, customer);
+        }
+    }
+
+    pub(crate) fn remove_case(&mut self, rows: &mut dyn Rows, case: &Case) {
+        let why = (case.id, "the case was deleted");
+        self.end_tasks_of_case(rows, &case.tenant, why);
+        for run in case.actions.iter().filter(|run| run.result.is_none()) {
+            self.delete_job(rows, &run.queue(), &run.item());
+        }
+        self.delete_versions(rows, &case.tenant, &HistorySubject::Case(case.id));
+        self.replace_case(rows, Some(case), None);
+        self.case_event("case.deleted", case, []);
+    }
+
+    /// Removes cases of a customer with their history, in portions. True if some may be left.
+    pub(crate) fn remove_cases_of(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> bool {
+        let search = CaseSearch {
+            lists: vec![CaseList::Customer(customer.clone())],
+            most: limits::RECORDS_REMOVED,
+            // A row that leads nowhere would otherwise be found again and again.
+            look_at: usize::MAX,
+            ..CaseSearch::default()
+        };
+        let found = find_cases(rows, tenant, &search, |_| true);
+        for case in &found.cases {
+            self.remove_case(rows, case);
+        }
+        found.next.is_some()
+    }
+
+    /// Checks a change, and works out the case that it makes.
+    pub(crate) fn plan_case(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        change: CaseChange,
+    ) -> Result<PlannedCase, Rejection> {
+        let site = self.site(tenant);
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        match change {
+            CaseChange::Open(new) => {
+                let planned = self.plan_new(rows, site, new)?;
+                check_external_id(rows, &planned.after)?;
+                Ok(planned)
+            }
+            CaseChange::Edit(edit) => self.plan_edit(rows, site, edit),
+        }
+    }
+
+    fn plan_new(
+        &self,
+        rows: &dyn Rows,
+        site: &Site,
+        new: NewCase,
+    ) -> Result<PlannedCase, Rejection> {
+        let (now, tenant) = (self.state.meta.now, &site.tenant);
+        let spec = site.case_kind(&new.kind);
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of case {}", new.kind)))?;
+        let of_call = match new.call {
+            Some(call) => self.case_call_context(rows, tenant, call)?,
+            None => CaseCallContext::default(),
+        };
+        let customer = match &new.customer {
+            Some(id) => Some(known_customer(rows, tenant, id)?),
+            // This one may have been removed since.
+            None => of_call
+                .customer
+                .and_then(|id| read_customer(rows, tenant, &id)),
+        };
+        let of_customer = customer.as_ref().and_then(|one| one.profile.client.clone());
+        let unknown = |client: &&ClientName| !site.clients.contains_key(*client);
+        if let Some(client) = new.client.as_ref().filter(unknown) {
+            return Err(Rejection::NotFound(format!("client {client}")));
+        }
+        // That of the call or customer may have left the site since. The case is not lost with it.
+        let client = new.client.or(of_call.client).or(of_customer);
+        let owner = match new.owner {
+            Some(owner) => Some(known_owner(site, owner)?),
+            None => new
+                .call
+                .zip(client.as_ref())
+                .filter(|_| self.has_level(3))
+                .and_then(|(call, client)| {
+                    self.owner_within_client(rows, (site, spec), (call, new.agent.as_ref()), client)
+                })
+                .or_else(|| initial_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
+        };
+        ahead(
+            "the date",
+            new.due.filter(|_| new.external_id.is_none()),
+            now,
+        )?;
+        ahead("the time of the call back", new.call_back, now)?;
+        let step = spec.steps.first();
+        let content = CaseContent {
+            kind: new.kind,
+            subject: new.subject,
+            state: CaseState::Open,
+            owner,
+            step: step.map(|step| step.title.clone()).unwrap_or_default(),
+            due: new.due.or_else(|| self.term_end(site, spec, spec.due)),
+            call_back: new.call_back,
+            customer: customer.map(|one| one.profile.id),
+            client,
+            number: new.number.or(of_call.number),
+            fields: new.fields,
+        };
+        content.check().map_err(Rejection::Conflict)?;
+        field::check_values(&spec.fields, None, &content.fields).map_err(Rejection::Conflict)?;
+        let mut case = Case {
+            id: CaseId::default(),
+            tenant: tenant.clone(),
+            version: 1,
+            opened_at: now,
+            updated_at: now,
+            closed_at: None,
+            reopened: 0,
+            actions: Vec::new(),
+            external_id: new.external_id,
+            calls: new.call.into_iter().collect(),
+            queue: of_call.queue,
+            is_proven: new.number.is_some() || of_call.is_proven,
+            notes: Vec::new(),
+            appointments: Vec::new(),
+            remind_at: None,
+            step_due: self.term_end(site, spec, step.and_then(|step| step.due)),
+            told_to: now,
+            written_by: WrittenBy::default(),
+            content,
+        };
+        remind(&mut case, spec, now);
+        if let Some(progress) = new.progress {
+            self.restore_progress(&mut case, (site, spec), *progress)?;
+        }
+        self.add_note(&mut case, new.note)?;
+        Ok(PlannedCase {
+            before: None,
+            after: case,
+        })
+    }
+
+    /// Gives an imported case its step, state and dates.
+    fn restore_progress(
+        &self,
+        case: &mut Case,
+        (site, spec): (&Site, &CaseSpec),
+        progress: CaseProgress,
+    ) -> Result<(), Rejection> {
+        let now = self.state.meta.now;
+        if let Some(title) = progress.step {
+            let step = step_to(spec, case, CaseStepTarget::Named(title))?;
+            case.content.step.clone_from(&step.title);
+            case.step_due = self.term_end(site, spec, step.due);
+        }
+        if let Some(state) = progress
+            .state
+            .or(progress.closed_at.map(|_| CaseState::Closed))
+        {
+            self.turn(case, (site, spec), state);
+        }
+        case.opened_at = progress
+            .opened_at
+            .into_iter()
+            .chain(progress.closed_at)
+            .fold(now, Ord::min);
+        if !case.is_open() {
+            case.closed_at = Some(progress.closed_at.unwrap_or(case.opened_at).min(now));
+        }
+        Ok(())
+    }
+
+    fn plan_edit(
+        &self,
+        rows: &dyn Rows,
+        site: &Site,
+        edit: CaseEdit,
+    ) -> Result<PlannedCase, Rejection> {
+        let (now, tenant, id) = (self.state.meta.now, &site.tenant, edit.case);
+        let before = read_case(rows, tenant, id);
+        let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let version = before.version;
+        if edit.expected.is_some_and(|expected| expected != version) {
+            return Err(Rejection::Conflict(format!("{id} is at version {version}")));
+        }
+        // A kind that has left the site has no rules any more.
+        let unknown = CaseSpec::default();
+        let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
+        let mut case = before.clone();
+        if let Some(state) = edit.state {
+            self.turn(&mut case, (site, spec), state);
+        }
+        // The customer may have been called just before the case is closed.
+        let calls_back = edit.call_back.is_some_and(|time| time > TimeMs(0));
+        let has_dates = edit.due.is_some() || calls_back || edit.step.is_some();
+        if has_dates && !case.is_open() {
+            let what = format!("{id} is closed: open it again first");
+            return Err(Rejection::Conflict(what));
+        }
+        if let Some(to) = edit.step {
+            let step = step_to(spec, &case, to)?;
+            case.content.step.clone_from(&step.title);
+            if step.title != before.content.step || !self.has_level(3) {
+                case.step_due = self.term_end(site, spec, step.due);
+            }
+        }
+        if edit.due.is_some() && edit.due != case.content.due {
+            ahead("the date", edit.due, now)?;
+            case.content.due = edit.due;
+            remind(&mut case, spec, now);
+        }
+        match edit.call_back {
+            None => {}
+            Some(TimeMs(0)) => case.content.call_back = None,
+            same if same == case.content.call_back => {}
+            time => {
+                ahead("the time of the call back", time, now)?;
+                case.content.call_back = time;
+            }
+        }
+        if let Some(owner) = edit.owner {
+            case.content.owner = Some(known_owner(site, owner)?);
+        }
+        if let Some(customer) = edit.customer {
+            let customer = known_customer(rows, tenant, &customer)?;
+            let is_replaced = case
+                .content
+                .customer
+                .as_ref()
+                .is_some_and(|old| *old != customer.profile.id);
+            if is_replaced && self.has_level(3) {
+                // The number would still reach the former customer.
+                case.content
+                    .number
+                    .take_if(|number| !customer.profile.numbers.contains(number));
+            }
+            case.content.customer = Some(customer.profile.id);
+        }
+        if let Some(subject) = edit.subject {
+            case.content.subject = subject;
+        }
+        case.content.fields.extend(edit.fields);
+        case.content.fields.retain(|_, text| !text.is_empty());
+        case.content.check().map_err(Rejection::Conflict)?;
+        let fields = (&before.content.fields, &case.content.fields);
+        field::check_values(&spec.fields, Some(fields.0), fields.1).map_err(Rejection::Conflict)?;
+        if let Some(call) = edit.call {
+            self.check_call_exists(rows, tenant, call)?;
+            case.add_call(call);
+        }
+        self.add_note(&mut case, edit.note)?;
+        Ok(PlannedCase {
+            before: Some(before),
+            after: case,
+        })
+    }
+
+    /// The first owner of a call's case, skipping an agent or queue that serves only other clients and cannot see it.
+    fn owner_within_client(
+        &self,
+        rows: &dyn Rows,
+        (site, spec): (&Site, &CaseSpec),
+        (call, agent): (CallId, Option<&AgentId>),
+        client: &ClientName,
+    ) -> Option<CaseOwner> {
+        let serves =
+            |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| own == client);
+        let agent = agent.filter(|id| {
+            site.agents
+                .get(*id)
+                .is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
+        });
+        let cdr = self.ended_call_cdr(rows, call);
+        let attribution = match &cdr {
+            Some(cdr) => cdr.attribution(),
+            None => self.state.calls.get(&call)?.attribution(),
+        };
+        let queue = attribution.queues().find(|queue| serves(queue));
+        initial_owner(site, spec, agent, queue)
+    }
+
+    /// Gives a case another state. One that is opened again has dates as a new one, unless its own are still to
+    /// come, and another owner if its own has left the site.
+    fn turn(&self, case: &mut Case, (site, spec): (&Site, &CaseSpec), state: CaseState) {
+        let (now, was_open) = (self.state.meta.now, case.is_open());
+        case.content.state = state;
+        match (was_open, case.is_open()) {
+            (true, false) => {
+                case.closed_at = Some(now);
+                case.cancel_future_booking(now);
+                (case.content.call_back, case.step_due) = (None, None);
+            }
+            (false, true) => {
+                case.closed_at = None;
+                case.reopened += 1;
+                case.told_to = now;
+                let owner = case.content.owner.take();
+                let owner = owner.filter(|owner| site.has_owner(owner));
+                let other = || initial_owner(site, spec, None, case.queue.as_ref());
+                case.content.owner = owner.or_else(other);
+                if case.content.due.is_none_or(|due| due <= now) {
+                    case.content.due = self.term_end(site, spec, spec.due);
+                }
+                let step = spec.step(&case.content.step);
+                case.step_due = self.term_end(site, spec, step.and_then(|step| step.due));
+                remind(case, spec, now);
+            }
+            _ => {}
+        }
+    }
+
+    /// When a term of a kind of case is over that begins now.
+    fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
+        let now = self.state.meta.now;
+        let key = |hours: &HoursName| (site.tenant.clone(), hours.clone());
+        let hours = spec
+            .hours
+            .as_ref()
+            .and_then(|one| self.state.hours.get(&key(one)));
+        let open = hours.map(|hours| &hours.times);
+        Some(term?.deadline(now, open, &site.clock(now)))
+    }
+
+    /// Adds a note, unless it is empty.
+    fn add_note(&self, case: &mut Case, text: String) -> Result<(), Rejection> {
+        if text.trim().is_empty() {
+            return Ok(());
+        }
+        check_text("the note", &text, limits::NOTE_BYTES)?;
+        let bytes: usize = case.notes.iter().map(|note| note.text.len()).sum();
+        if bytes + text.len() > limits::CASE_NOTES_BYTES {
+            let what = "the notes of this case are full: open another one for what follows";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        case.notes.push(CaseNote {
+            at: self.state.meta.now,
+            by: self.state.batch.author.clone(),
+            text,
+        });
+        Ok(())
+    }
+
+    /// The facts of a call that the tenant had.
+    pub(crate) fn case_call_context(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        id: CallId,
+    ) -> Result<CaseCallContext, Rejection> {
+        self.check_call_exists(rows, tenant, id)?;
+        // The record has the number as the trunk wrote it. An agent who talked there has it with the country code.
+        let agents = self.state.agents.iter().filter(|(key, _)| key.0 == *tenant);
+        let mut talks = agents.filter_map(|(_, agent)| agent.workplace.last.as_ref());
+        let last = talks.find(|last| last.call == id);
+        let number = last.and_then(|last| last.number.parse::<E164>().ok());
+        let live = self.state.calls.get(&id).filter(|call| !call.recorded);
+        if let Some(call) = live {
+            let other = Some(self.served_party(call)).filter(|other| !other.hidden);
+            let client = || self.outbound_client(call);
+            return Ok(CaseCallContext {
+                customer: call.customer.clone(),
+                number: number.or(other.and_then(|other| other.e164)),
+                client: call.client.clone().or_else(client),
+                queue: call.visit.as_ref().map(|visit| visit.queue.clone()),
+                is_proven: call.from.is_authenticated(),
+            });
+        }
+        let mut new = self.state.batch.cdrs.iter();
+        let record = new.find(|cdr| cdr.call == id).cloned();
+        let record = record.or_else(|| read_cdr(rows, id));
+        let record = record.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let customer = record.customer;
+        Ok(CaseCallContext {
+            // The record may still name somebody who was merged since.
+            customer: customer.map(|id| canonical_id(rows, tenant, id)),
+            number,
+            client: record.client,
+            queue: record.queue,
+            is_proven: record.trunk.is_some() || record.direction == Direction::Out,
+        })
+    }
+
+    /// Writes a case that was planned, and what follows for the calls that were promised. Returns its id and version.
+    pub(crate) fn write_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        planned: PlannedCase,
+        by: WrittenBy,
+    ) -> (CaseId, u64) {
+        let before = planned.before.clone();
+        let after = self.store_case(rows, planned, by);
+        self.sync_case_task(rows, before.as_ref(), &after);
+        (after.id, after.version)
+    }
+
+    /// Writes a case that was planned, and nothing else. Returns it as it is now.
+    pub(crate) fn store_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        PlannedCase { before, mut after }: PlannedCase,
+        by: WrittenBy,
+    ) -> Case {
+        let Some(before) = before else {
+            after.id = CaseId(self.mint_id());
+            after.written_by = by;
+            self.replace_case(rows, None, Some(&after));
+            self.mark_case_customer_dirty(&after);
+            self.case_event("case.opened", &after, []);
+            self.fire_case_changes(None, &after);
+            return after;
+        };
+        if before == after {
+            return after;
+        }
+        if before.content != after.content || before.appointments != after.appointments {
+            after.version += 1;
+            after.updated_at = self.state.meta.now;
+            after.written_by = by;
+            let of = HistorySubject::Case(after.id);
+            self.archive_version(rows, &after.tenant, &of, (&before).into());
+            self.mark_case_customer_dirty(&before);
+            self.mark_case_customer_dirty(&after);
+        }
+        self.replace_case(rows, Some(&before), Some(&after));
+        self.tell_changes(&before, &after);
+        after
+    }
+
+    /// Gives a case to another customer, whatever else its kind wants now.
+    pub(crate) fn move_case_to_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Case,
+        (customer, by): (&CustomerId, WrittenBy),
+    ) {
+        let mut after = before.clone();
+        after.content.customer = Some(customer.clone());
+        let before = Some(before);
+        self.store_case(rows, PlannedCase { before, after }, by);
+    }
+
+    /// Writes an event for each thing that has changed.
+    fn tell_changes(&mut self, before: &Case, after: &Case) {
+        let (old, new) = (&before.content, &after.content);
+        self.fire_case_changes(Some(before), after);
+        if before.is_open() != after.is_open() {
+            let word = if after.is_open() {
+                "case.reopened"
+            } else {
+                "case.closed"
+            };
+            self.case_event(word, after, []);
+        }
+        if old.owner != new.owner {
+            let from = [("from", Value::from(owner_word(old.owner.as_ref())))];
+            self.case_event("case.assigned", after, from);
+        }
+        if old.step != new.step {
+            let step = [("step", Value::from(new.step.as_str()))];
+            self.case_event("case.step", after, step);
+        }
+        if let Some((kind, trigger)) = after.appointment_event_since(before) {
+            self.fire_case_trigger(after, trigger);
+            self.case_event(kind, after, after.appointment_fields());
+        }
+        if before.notes.len() != after.notes.len() {
+            self.case_event("case.note", after, []);
+        }
+        let mut rest = old.clone();
+        rest.owner.clone_from(&new.owner);
+        rest.step.clone_from(&new.step);
+        if before.is_open() != after.is_open() {
+            (rest.state, rest.due, rest.call_back) = (new.state, new.due, new.call_back);
+        }
+        if rest != *new {
+            self.case_event("case.changed", after, []);
+        }
+    }
+
+    /// Writes an event about a case, with what tells for whom it is.
+    pub(crate) fn case_event(
+        &mut self,
+        kind: &str,
+        case: &Case,
+        more: impl IntoIterator<Item = (&'static str, Value)>,
+    ) {
+        let content = &case.content;
+        let agent = match &content.owner {
+            Some(CaseOwner::Agent(agent)) => Some(agent.to_string()),
+            _ => None,
+        };
+        let owned_by = match &content.owner {
+            Some(CaseOwner::Queue(queue)) => Some(queue.to_string()),
+            _ => None,
+        };
+        let queue = owned_by.or_else(|| case.queue.as_ref().map(ToString::to_string));
+        let customer = content.customer.as_ref().map(ToString::to_string);
+        let client = content.client.as_ref().map(ToString::to_string);
+        let fields = [
+            ("kind", Value::from(content.kind.as_str())),
+            ("state", content.state.as_str().into()),
+            ("owner", owner_word(content.owner.as_ref()).into()),
+            ("agent", agent.into()),
+            ("queue", queue.into()),
+            ("customer", customer.into()),
+            ("client", client.into()),
+            ("due", content.due.map(TimeMs::rfc3339).into()),
+        ];
+        self.event(kind, case.id, fields.into_iter().chain(more));
+    }
+
+    /// Writes a case in the place of another one, with the rows that lead to it, and counts it.
+    pub(crate) fn replace_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Case>,
+        after: Option<&Case>,
+    ) {
+        let Some(one) = after.or(before) else {
+            return;
+        };
+        let old = before.map(index_rows).unwrap_or_default();
+        let new = after.map(index_rows).unwrap_or_default();
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::CaseIndex, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::CaseIndex, key, Vec::new());
+        }
+        let key = case_key(&one.tenant, one.id);
+        match after {
+            Some(after) => writer.put(Table::Case, &key, after),
+            None => writer.delete(Table::Case, &key),
+        }
+        self.count_case(rows, one, (before, after));
+    }
+
+    /// Brings the sum of a kind in line with a case that has changed, and sets the deadline for the next date.
+    fn count_case(
+        &mut self,
+        rows: &dyn Rows,
+        one: &Case,
+        (before, after): (Option<&Case>, Option<&Case>),
+    ) {
+        let (tenant, kind) = (&one.tenant, &one.content.kind);
+        let key = (tenant.clone(), kind.clone());
+        let known = self.state.case_sums.get(&key).cloned();
+        let mut sum = known.unwrap_or_else(|| CaseSumRow::new(key.0.clone(), key.1.clone()));
+        let open = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_open));
+        let overdue = |case: Option<&Case>| u64::from(case.is_some_and(Case::is_overdue));
+        sum.open = (sum.open + open(after)).saturating_sub(open(before));
+        sum.overdue = (sum.overdue + overdue(after)).saturating_sub(overdue(before));
+        sum.first_due = first_due(rows, tenant, kind);
+        let look_at = next_timer(rows, tenant, kind);
+        let deadline = || Deadline::Case(tenant.clone(), kind.clone());
+        if let Some(old) = sum.look_at.filter(|_| sum.look_at != look_at) {
+            self.cancel_deadline(old, deadline());
+        }
+        if let Some(next) = look_at {
+            self.state.set_deadline(next, deadline());
+        }
+        sum.look_at = look_at;
+        if sum.open > 0 {
+            self.state.case_sums.insert(sum);
+        } else {
+            self.state.case_sums.remove(&key);
+        }
+    }
+
+    /// Notes the last call for a task on its case, and when the next one follows. A customer who was not reached still
+    /// waits for the call.
+    pub(crate) fn record_case_attempt(&mut self, rows: &mut dyn Rows, task: &Task) {
+        let last = task.attempts.last().filter(|_| task.call().is_none());
+        let Some((case, last)) = task.case.zip(last) else {
+            return;
+        };
+        let call_back = if self.is_action_task(task) || self.has_other_case_task(rows, task) {
+            None
+        } else if task.state.is_open() {
+            Some(task.due).filter(|due| *due > self.state.meta.now)
+        } else {
+            task.is_reached.then_some(TimeMs(0))
+        };
+        let edit = CaseEdit {
+            case,
+            call: Some(last.call),
+            call_back,
+            ..CaseEdit::default()
+        };
+        // The case may have been closed or removed.
+        if let Ok(planned) = self.plan_case(rows, &task.tenant, CaseChange::Edit(edit)) {
+            self.store_case(rows, planned, self.written_by());
+        }
+    }
+}
+
+/// The owner of a new case: as its kind says, or else the agent who took it, or else the queue of its call.
+pub(crate) fn initial_owner(
+    site: &Site,
+    spec: &CaseSpec,
+    agent: Option<&AgentId>,
+    queue: Option<&QueueName>,
+) -> Option<CaseOwner> {
+    let agent = agent.cloned().map(CaseOwner::Agent);
+    let queue = queue.cloned().map(CaseOwner::Queue);
+    let owners = [spec.owner.clone(), agent, queue];
+    let mut there = owners.into_iter().flatten();
+    there.find(|owner| site.has_owner(owner))
+}
+
+fn owner_word(owner: Option<&CaseOwner>) -> String {
+    owner.map_or_else(|| NOBODY.to_owned(), ToString::to_string)
+}
+
+fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
+    if site.has_owner(&owner) {
+        return Ok(owner);
+    }
+    Err(Rejection::NotFound(format!("owner {owner} in the site")))
+}
+
+fn known_customer(
+    rows: &dyn Rows,
+    tenant: &TenantId,
+    id: &CustomerId,
+) -> Result<Customer, Rejection> {
+    // A screen or a file may still have the id of somebody who was merged.
+    let customer = read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone()));
+    customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
+}
+
+/// The step to which a case goes on.
+fn step_to<'s>(
+    spec: &'s CaseSpec,
+    case: &Case,
+    to: CaseStepTarget,
+) -> Result<&'s CaseStep, Rejection> {
+    let kind = &case.content.kind;
+    match to {
+        CaseStepTarget::Named(title) => {
+            let step = spec.step(&title);
+            step.ok_or_else(|| Rejection::NotFound(format!("step \"{title}\" of a {kind}")))
+        }
+        CaseStepTarget::Next => spec.next_step(&case.content.step).ok_or_else(|| {
+            Rejection::Conflict(match spec.steps.last() {
+                Some(last) => format!("\"{}\" is the last step: close the case", last.title),
+                None => format!("a {kind} has no steps"),
+            })
+        }),
+    }
+}
+
+/// Works out when the owner is reminded of the date.
+fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
+    let remind = case.content.due.zip(spec.remind);
+    let remind = remind.map(|(due, before)| due.before(before.as_ms()));
+    case.remind_at = remind.filter(|at| *at > now);
+}

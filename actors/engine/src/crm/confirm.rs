@@ -1,0 +1,75 @@
+//! Values of customers that agents have confirmed.
+//!
+//! All that an agent or a supervisor writes down counts as confirmed; texts from files and programs do not.
+
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::confirm::updated_confirmations;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::crm::{
+    Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field, keys,
+};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::security::access::Role;
+
+use crate::Engine;
+
+impl Engine {
+    /// The confirmations of a customer whose profile is written now. `known` is the customer before.
+    pub(crate) fn field_confirmations(
+        &self,
+        tenant: &TenantId,
+        known: Option<&Customer>,
+        profile: &Profile,
+        by: &WrittenBy,
+    ) -> FieldConfirmations {
+        let is_persons = matches!(self.state.batch.role, Some(Role::Agent | Role::Supervisor));
+        let by = match by {
+            WrittenBy::Token(name) if is_persons => Some(FieldConfirmation {
+                at: self.state.meta.now,
+                by: name.clone(),
+            }),
+            WrittenBy::Token(_)
+            | WrittenBy::Exchange
+            | WrittenBy::Import(_)
+            | WrittenBy::Action(_)
+            | WrittenBy::Crm(_) => None,
+        };
+        let site = self.site(tenant);
+        let fields = site.map_or(&[][..], |site| site.records.customer_fields.as_slice());
+        updated_confirmations(known, profile, (fields, by.as_ref()))
+    }
+
+    /// Somebody has confirmed the value of a key field with the customer.
+    pub(crate) fn confirm_field(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (customer, name): (CustomerId, String),
+    ) -> Result<Reply, Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let spec = field::find_spec(&site.records.customer_fields, &name);
+        let spec = spec.filter(|spec| spec.key);
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("key field {name}")))?;
+        let id = canonical_id(rows, tenant, customer);
+        let known = read_customer(rows, tenant, &id);
+        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        if !known.profile.has_field(spec) {
+            let what = format!("{name} of customer {id} is not known: write it down first");
+            return Err(Rejection::Conflict(what));
+        }
+        let confirmation = FieldConfirmation {
+            at: self.state.meta.now,
+            by: self.state.batch.author.clone().unwrap_or_default(),
+        };
+        known.confirmed.insert(name.clone(), confirmation);
+        let key = keys::customer(tenant, &id);
+        self.writer(rows).put(Table::Customer, &key, &known);
+        self.mark_customer_dirty(tenant, &id);
+        self.event("customer.confirmed", &id, [("field", Value::from(name))]);
+        Ok(Reply::Done)
+    }
+}

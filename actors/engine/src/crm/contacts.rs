@@ -1,0 +1,89 @@
+//! Contacts: the timeline of a customer has each call with the customer, and what was left or promised in it.
+//!
+//! Invariant: a call with a known customer has one contact, written with its record. Somebody who becomes a customer
+//! after the call gets it then.
+
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::{Interaction, keys};
+use strowger_model::ids::{CallId, CustomerId, InteractionId};
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+
+use crate::Engine;
+
+impl Engine {
+    /// Puts the calls that ended with this command on the timelines of their customers:
+    /// record, contact and figures are of one commit.
+    pub(crate) fn record_contacts(&mut self, rows: &mut dyn Rows) {
+        while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.recorded) {
+            self.state.batch.recorded += 1;
+            if cdr.customer.is_none() {
+                continue;
+            }
+            let cdr = cdr.clone();
+            self.record_contact(rows, &cdr);
+        }
+    }
+
+    /// Puts a call on the timeline of its customer.
+    fn record_contact(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+        let id = InteractionId(self.mint_id());
+        let Some(mut contact) = Interaction::from_cdr(id, cdr) else {
+            return;
+        };
+        if self.has_level(2) {
+            contact.wait_ms = cdr.first_wait().map_or(0, |wait| wait.ms);
+        }
+        if let Some(message) = self.voicemail_of_call(cdr) {
+            contact.set_voicemail(message);
+        }
+        // The customer was removed while the call was live, so there is no timeline to put it on.
+        let Some(mut customer) = read_customer(rows, &contact.tenant, &contact.customer) else {
+            return;
+        };
+        customer.last_contact_at = Some(self.state.meta.now);
+        let was_reached = cdr.first_answered_at().is_some() || !self.has_level(2);
+        if contact.agent.is_some() && was_reached {
+            customer.last_agent.clone_from(&contact.agent);
+        }
+        let (tenant, who) = (&contact.tenant, &contact.customer);
+        let key = keys::interaction(tenant, who, contact.at, id);
+        let mut writer = self.writer(rows);
+        writer.put(Table::Interaction, &key, &contact);
+        writer.put(Table::Customer, &keys::customer(tenant, who), &customer);
+        self.contact_written(cdr, None);
+        let fields = [
+            ("interaction", Value::from(id.to_string())),
+            ("call", cdr.call.to_string().into()),
+            ("disposition", cdr.disposition.as_str().into()),
+        ];
+        self.event("customer.contact", who, fields);
+    }
+
+    /// It is known now who the other party of a call was that is over: record and timeline say so as well.
+    pub(crate) fn link_cdr_to_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        call: CallId,
+        customer: &CustomerId,
+    ) {
+        let mut new = self.state.batch.cdrs.iter_mut();
+        let record = match new.find(|cdr| cdr.call == call) {
+            Some(cdr) => {
+                cdr.customer = Some(customer.clone());
+                cdr.clone()
+            }
+            None => {
+                let Some(mut cdr) = read_cdr(rows, call) else {
+                    return;
+                };
+                cdr.customer = Some(customer.clone());
+                let key = cdr.id.0.to_be_bytes();
+                self.writer(rows).put(Table::Cdr, &key, &cdr);
+                cdr
+            }
+        };
+        self.record_contact(rows, &record);
+    }
+}

@@ -1,0 +1,606 @@
+//! Erasing a person: from the memory at once, then the customer's card with all that belongs to it, then from every
+//! row that speaks of the person.
+//!
+//! A node searches the tables, since that may take minutes, and proposes what it has found in small portions. What
+//! becomes of each row is decided here, by the same function with which the node has found it. If that node dies,
+//! another one goes on behind the last row that was searched.
+//!
+//! Invariants: a call that was live when somebody asked for the erasure ends first; recordings that are held stay;
+//! sums over calls stay as they were, because the records of calls stay, without the person.
+
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::acd::last_contact::contact_key;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::customer::{customers_by_number, index_rows, read_customer};
+use strowger_model::crm::erasure::{ErasedCounts, ErasureTableCounts, ManualAction};
+use strowger_model::crm::ownership::PersonScope;
+use strowger_model::crm::sharing::shared_addresses;
+use strowger_model::crm::{
+    Case, Customer, DataSubject, EraseBatch, EraseRequest, ErasureMatch, ErasureRow, keys,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ErasureId, RecordingId, TenantId};
+use strowger_model::keys::{secret_key, tombstone_secret};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::task::{Task, keys as task_keys, tasks_by_index};
+use strowger_model::ports::{Rows, RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner};
+use strowger_state::tables;
+
+use crate::Engine;
+
+/// Periods of answers in queues that are still kept ([`contact_key`]).
+const PERIODS: u64 = 3;
+
+/// The person whom somebody wants to be erased.
+fn wanted(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    site: &Site,
+    wish: &EraseRequest,
+    is_scoped: bool,
+) -> Result<DataSubject, Rejection> {
+    if let Some(id) = &wish.customer {
+        let known = read_customer(rows, tenant, id);
+        let mut known = known.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+        return Ok(match &wish.original {
+            _ if !is_scoped => DataSubject::from_customer(rows, &known),
+            Some(original) => {
+                known.profile.client.clone_from(&original.client);
+                DataSubject::scoped(rows, &known, wish.shared.clone())
+            }
+            None => DataSubject::scoped(
+                rows,
+                &known,
+                shared_addresses(rows, site, &known, wish.shared.clone()),
+            ),
+        });
+    }
+    if wish.is_unlinked
+        && let Some(address) = wish
+            .email
+            .clone()
+            .or_else(|| Some(wish.number?.to_string()))
+    {
+        return Ok(DataSubject::unlinked(&address, wish.client.clone()));
+    }
+    let scope = is_scoped.then(|| PersonScope {
+        client: wish
+            .original
+            .as_ref()
+            .and_then(|original| original.client.clone()),
+        ..PersonScope::default()
+    });
+    if let Some(address) = &wish.email {
+        return Ok(DataSubject {
+            scope,
+            ..DataSubject::from_email(address)
+        });
+    }
+    let number = wish.number;
+    let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
+    // A restore may bring back a holder whom an earlier erasure is about to delete again.
+    match customers_by_number(rows, tenant, number)
+        .first()
+        .filter(|_| wish.original.is_none())
+    {
+        Some(owner) => {
+            let id = &owner.profile.id;
+            let what = format!("{number} belongs to the customer {id}: erase that one");
+            Err(Rejection::Conflict(what))
+        }
+        None => Ok(DataSubject {
+            scope,
+            ..DataSubject::from_number(number)
+        }),
+    }
+}
+
+impl Engine {
+    /// Begins to erase a person.
+    pub(crate) fn begin_erasure(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut wish: EraseRequest,
+    ) -> Result<Reply, Rejection> {
+        let Some(site) = self.site(tenant).cloned() else {
+            return Err(Rejection::NotFound(format!("tenant {tenant}")));
+        };
+        if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
+            return Err(Rejection::Conflict(
+                "the marks are no valid ones".to_owned(),
+            ));
+        }
+        let secret = secret_key(tenant, &tombstone_secret());
+        let has_key = rows.get(Table::Secret, &secret).is_some();
+        if has_key != wish.key.is_empty() {
+            return Err(Rejection::Stale);
+        }
+        if !has_key {
+            let key = std::mem::take(&mut wish.key);
+            self.writer(rows).put_bytes(Table::Secret, &secret, key);
+        }
+        let mut person = wanted(&*rows, tenant, &site, &wish, self.has_level(3))?;
+        let has_channels = !self.state.accounts.is_empty() || !site.accounts.is_empty();
+        if !has_channels && wish.email.is_none() && !self.has_level(3) {
+            // Feature level 1 has neither, and must not store addresses in the erasure.
+            person.emails.clear();
+        }
+        // The former ids go one by one while the card is erased.
+        let is_one = |one: &DataSubject| {
+            let mut same = person.clone();
+            same.former.clone_from(&one.former);
+            *one == same && person.former.iter().all(|id| one.former.contains(id))
+        };
+        let is_same =
+            |row: &&ErasureRow| row.tenant == *tenant && row.person.as_ref().is_some_and(is_one);
+        if let Some(row) = self.state.erasures.values().find(is_same) {
+            return Ok(Reply::Erasure { id: row.id });
+        }
+        if self.state.erasures.len() >= limits::ERASURES {
+            let most = limits::ERASURES;
+            let what = format!(
+                "{most} erasures still have to leave the disks: wait, and start or remove nodes that are down"
+            );
+            return Err(Rejection::Conflict(what));
+        }
+        self.state.batch.erases = true;
+        self.erase_open_conversations(rows, tenant, &person);
+        let (id, messages) = (
+            ErasureId(self.mint_id()),
+            self.forget_in_memory(rows, tenant, &person),
+        );
+        let (original_id, asked_at, by) = match wish.original {
+            Some(original) => (Some(original.id), original.asked_at, original.by),
+            None => (
+                None,
+                self.state.meta.now,
+                self.state.batch.author.clone().unwrap_or_default(),
+            ),
+        };
+        self.state.erasures.insert(ErasureRow {
+            id,
+            tenant: tenant.clone(),
+            asked_at,
+            by,
+            original_id,
+            client: person.client().cloned(),
+            tables: ErasureTableCounts::new(),
+            marks: wish.marks,
+            manual_actions: wish.manual_actions,
+            archive_objects: Vec::new(),
+            person: Some(person),
+            is_card_gone: false,
+            searched: None,
+            counts: ErasedCounts {
+                messages,
+                ..ErasedCounts::default()
+            },
+            held: Vec::new(),
+            gone_at: None,
+            index: 0,
+            confirmed_at: None,
+        });
+        self.event("person.erasing", id, []);
+        Ok(Reply::Erasure { id })
+    }
+
+    /// Erases the next rows of a person. The answer is [`Reply::More`] until the last one is gone.
+    pub(crate) fn erase_batch(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        portion: EraseBatch,
+    ) -> Result<Reply, Rejection> {
+        let id = portion.erasure;
+        if portion.found.len() > limits::ERASED_AT_ONCE {
+            let most = limits::ERASED_AT_ONCE;
+            return Err(Rejection::Conflict(format!("at most {most} rows at once")));
+        }
+        let row = self
+            .state
+            .erasures
+            .get(&id)
+            .filter(|row| row.tenant == *tenant);
+        let row = row.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let Some(person) = row.person.clone() else {
+            return Ok(Reply::Done);
+        };
+        if self.is_erasure_blocked(row) {
+            let what = format!("{id} waits for the end of a call");
+            return Err(Rejection::Conflict(what));
+        }
+        let is_card_gone = row.is_card_gone;
+        self.state.batch.erases = true;
+        if !is_card_gone {
+            return self.erase_card(rows, tenant, id, &person);
+        }
+        let (mut counts, held) =
+            self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
+        let is_last = portion.next.is_none();
+        if is_last {
+            // A call has ended since, for example.
+            counts.messages += self.forget_in_memory(rows, tenant, &person);
+            self.erase_open_conversations(rows, tenant, &person);
+        }
+        let (now, index) = (self.state.meta.now, self.state.meta.index);
+        let Some(row) = self.state.erasures.get_mut(&id) else {
+            return Ok(Reply::Done);
+        };
+        row.counts.calls += counts.calls;
+        row.counts.recordings += counts.recordings;
+        row.counts.messages += counts.messages;
+        row.counts.others += counts.others;
+        row.held.extend(held);
+        row.held.truncate(limits::ERASURE_HELD);
+        row.searched = portion.next;
+        if !is_last {
+            return Ok(Reply::More);
+        }
+        (row.person, row.gone_at, row.index) = (None, Some(now), index);
+        let counts = row.counts;
+        let fields = [
+            ("calls", Value::from(counts.calls)),
+            ("recordings", counts.recordings.into()),
+            ("messages", counts.messages.into()),
+        ];
+        self.event("person.erased", id, fields);
+        self.state.batch.forgotten = Some(person);
+        Ok(Reply::Done)
+    }
+
+    /// Removes the customer with everything that belongs to the card, in portions, and the answers that the person
+    /// got in queues.
+    fn erase_card(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: ErasureId,
+        person: &DataSubject,
+    ) -> Result<Reply, Rejection> {
+        let known = person.customer.as_ref();
+        let known = known.filter(|id| read_customer(&*rows, tenant, id).is_some());
+        if let Some(customer) = known
+            && self.delete_customer(rows, tenant, customer)? == Reply::More
+        {
+            return Ok(Reply::More);
+        }
+        if self.has_level(3) && self.erase_pending_work(rows, tenant, id, person)? {
+            return Ok(Reply::More);
+        }
+        self.forget_answers(rows, tenant, person);
+        self.erase_attempt_log(rows, tenant, person);
+        if let Some(row) = self.state.erasures.get_mut(&id) {
+            row.is_card_gone = true;
+        }
+        Ok(Reply::More)
+    }
+
+    /// Erases what could write the person into a table that the search has passed: callbacks, open conversations, and
+    /// tasks that have only the number. True if tasks may be left.
+    fn erase_pending_work(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: ErasureId,
+        person: &DataSubject,
+    ) -> Result<bool, Rejection> {
+        let most = limits::ERASED_AT_ONCE;
+        let lists = person
+            .numbers
+            .iter()
+            .copied()
+            .chain(person.claimed().filter_map(|address| address.parse().ok()))
+            .map(|number| task_keys::by_number(tenant, number));
+        let tasks = lists.flat_map(|list| tasks_by_index(&*rows, tenant, (&list, None), most));
+        let found =
+            tasks.map(|task| ErasureMatch::new(Table::Task, task_keys::task(tenant, task.id)));
+        let found: Vec<ErasureMatch> = found.take(most).collect();
+        let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
+        let messages = self.forget_in_memory(rows, tenant, person);
+        self.erase_open_conversations(rows, tenant, person);
+        if let Some(row) = self.state.erasures.get_mut(&id) {
+            row.counts.others += counts.others;
+            row.counts.messages += messages;
+        }
+        Ok(found.len() == most && counts.others > 0)
+    }
+
+    /// Forgets which agents have answered the person in queues. The keys of these rows are hashes.
+    fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
+        let Some(site) = self.site(tenant).cloned() else {
+            return;
+        };
+        let customers = person.ids().map(|id| format!("customer {id}"));
+        let numbers = person.numbers.iter().map(ToString::to_string);
+        let names: Vec<String> = numbers.chain(customers).collect();
+        for period in 0..PERIODS {
+            let at = self.state.meta.now.before(period * limits::RESOLVED_MS);
+            for queue in site
+                .queues
+                .keys()
+                .filter(|queue| person.covers_client(|| site.client_of_queue(queue).cloned()))
+            {
+                let claimed = person
+                    .claimed()
+                    .filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
+                for name in names.iter().chain(claimed) {
+                    let key = contact_key(at, tenant, queue, name);
+                    if rows.get(Table::Contact, &key).is_some() {
+                        self.writer(rows).delete(Table::Contact, &key);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Takes the person out of rows that speak of others as well, and deletes the rest. Returns how much that was,
+    /// and the recordings that stay because somebody has to keep them.
+    fn erase_rows(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (person, found): (&DataSubject, &[ErasureMatch]),
+    ) -> Result<(ErasedCounts, Vec<RecordingId>), Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let traces = SubjectScanner::new(tenant, &site, person);
+        let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
+        for ErasureMatch { table, key } in found {
+            let table = Table::from_number(*table);
+            let table = table.filter(|table| tables::declaration(*table).is_searched());
+            let row = table.and_then(|table| Some((table, rows.get(table, key)?)));
+            let Some((table, value)) = row else { continue };
+            match traces.action_for(&*rows, table, key, &value) {
+                ErasureAction::Stays => {}
+                ErasureAction::Goes if table == Table::Recording => {
+                    let id = decode_row::<RecordingRow>(&value).map(|row| row.id);
+                    let is_gone = id.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_gone == Some(true));
+                }
+                ErasureAction::Goes => {
+                    self.erase_row(rows, table, (key, &value));
+                    counts.others += 1;
+                }
+                // Most of these are about other people, so the receipt does not count them.
+                ErasureAction::Becomes(erased) if table == Table::Idempotency => {
+                    self.writer(rows).put_bytes(table, key, erased);
+                }
+                ErasureAction::Becomes(mut erased) => {
+                    self.count_erased(table).redacted += 1;
+                    if table == Table::Customer {
+                        self.rename(rows, &value, &erased);
+                    }
+                    if table == Table::Task {
+                        self.reindex_lead(rows, &value, &erased);
+                    }
+                    if table == Table::ConversationMessage && self.has_level(3) {
+                        self.erase_message_files(rows, &value, &mut erased);
+                    }
+                    let record = (table == Table::Cdr).then(|| decode_row::<CdrRow>(&erased));
+                    self.writer(rows).put_bytes(table, key, erased);
+                    let record = record.flatten().filter(|record| record.is_erased);
+                    let Some(record) = record else {
+                        counts.others += 1;
+                        continue;
+                    };
+                    counts.calls += 1;
+                    self.writer(rows).delete_children(
+                        Table::CdrByCall,
+                        &record.call.0.to_be_bytes(),
+                        None,
+                    );
+                    let recording = record.recording;
+                    let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
+                    counts.recordings += u64::from(is_gone == Some(true));
+                    held.extend(recording.filter(|_| is_gone == Some(false)));
+                }
+            }
+        }
+        Ok((counts, held))
+    }
+
+    /// Deletes a row, with those that lead to it.
+    fn erase_row(&mut self, rows: &mut dyn Rows, table: Table, (key, value): (&[u8], &[u8])) {
+        match table {
+            Table::Case => {
+                if let Some(case) = decode_row::<Case>(value) {
+                    self.remove_case(rows, &case);
+                }
+            }
+            Table::ClosedConversation => {
+                if let Some(row) = decode_row(value) {
+                    self.erase_conversation(rows, &row);
+                }
+            }
+            Table::Task => {
+                if let Some(task) = decode_row::<Task>(value) {
+                    self.remove_task(rows, task);
+                }
+            }
+            _ => self.writer(rows).delete(table, key),
+        }
+    }
+
+    /// Another customer is not found any more by a name that had a number of the person.
+    fn rename(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
+        let leading = |row: &[u8]| {
+            let row = decode_row::<Customer>(row);
+            row.map_or_else(Vec::new, |row| index_rows(&row.tenant, &row.profile))
+        };
+        let (old, new) = (leading(before), leading(after));
+        let mut writer = self.writer(rows);
+        for (table, key) in old.iter().filter(|row| !new.contains(row)) {
+            writer.delete(*table, key);
+        }
+        for (table, key) in new.iter().filter(|row| !old.contains(row)) {
+            writer.put_bytes(*table, key, Vec::new());
+        }
+    }
+
+    /// Another person's lead has lost an alternate number, with the attempts to it.
+    fn reindex_lead(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
+        let Some((before, after)) = decode_row::<Task>(before).zip(decode_row::<Task>(after))
+        else {
+            return;
+        };
+        let kept = after.known_numbers();
+        for number in before
+            .known_numbers()
+            .into_iter()
+            .filter(|number| !kept.contains(number))
+        {
+            let key =
+                task_keys::newest_first(task_keys::by_number(&before.tenant, number), before.id);
+            self.writer(rows).delete(Table::TaskIndex, &key);
+        }
+        self.recount_lead(rows, Some(&before), Some(&after));
+    }
+
+    /// True for the recording of a call with somebody who was erased.
+    pub(crate) fn is_erased_recording(&self, rows: &dyn Rows, id: RecordingId) -> bool {
+        let row = rows.get(Table::Recording, &id.0.to_be_bytes());
+        let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+        let record = row.and_then(|row| read_cdr(rows, row.call));
+        record.is_some_and(|record| record.is_erased)
+    }
+
+    /// Deletes a recording. The nodes that have its sound delete that when they see that the row is gone, those that
+    /// are down now as soon as they are back. False if it is held, `None` if there is none.
+    fn erase_recording(&mut self, rows: &mut dyn Rows, id: RecordingId) -> Option<bool> {
+        let key = id.0.to_be_bytes();
+        let row: RecordingRow = decode_row(&rows.get(Table::Recording, &key)?)?;
+        if !row.is_held {
+            self.release_flow_recording_quota(row.spoken_ms());
+            self.writer(rows).delete(Table::Recording, &key);
+            // A mailbox lists no message without sound.
+            if let Some(key) = self.recorded_voicemail(id).map(VoicemailRow::key) {
+                self.delete_voicemail(&key);
+                self.count_erased(Table::Message).deleted += 1;
+            }
+        }
+        Some(!row.is_held)
+    }
+
+    /// Erases a person from the tables in memory, except conversations. Returns the number of voicemails deleted.
+    fn forget_in_memory(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        person: &DataSubject,
+    ) -> u64 {
+        let Some(site) = self.site(tenant).cloned() else {
+            return 0;
+        };
+        let (traces, mut messages) = (SubjectScanner::new(tenant, &site, person), 0);
+        for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message])
+        {
+            let table = declared.table();
+            match table {
+                Table::Conversation => continue,
+                Table::Agent => self.erase_drafts(tenant, person),
+                _ => {}
+            }
+            for (old, new) in declared.traces_in_memory(&traces, self, rows) {
+                let counts = self.count_erased(table);
+                counts.deleted += u64::from(new.is_none());
+                counts.redacted += u64::from(new.is_some());
+                if table == Table::Callback
+                    && let Some(row) = decode_row::<CallbackRow>(&old)
+                {
+                    // It was there a moment ago, so this cannot be refused.
+                    let _ = self.cancel_callback_by_command(tenant, row.id);
+                } else if table == Table::Message
+                    && let Some(row) = decode_row::<VoicemailRow>(&old)
+                {
+                    self.delete_voicemail(&row.key());
+                    messages += 1;
+                    for audio in [Table::Recording, Table::Transcript] {
+                        if rows.get(audio, &row.id.0.to_be_bytes()).is_some() {
+                            self.count_erased(audio).deleted += 1;
+                        }
+                    }
+                } else {
+                    declared.replace_in_memory(self, &old, new.as_deref());
+                }
+            }
+        }
+        self.forget_places(tenant, person, &traces);
+        messages
+    }
+
+    /// Cancels the deadlines of saved queue positions, which name the number.
+    fn forget_places(
+        &mut self,
+        tenant: &TenantId,
+        person: &DataSubject,
+        traces: &SubjectScanner<'_>,
+    ) {
+        let is_theirs = |of: &TenantId, number: &str| {
+            of == tenant && (person.owns_number(number) || traces.matches_number(number))
+        };
+        let is_place = |deadline: &Deadline| match deadline {
+            Deadline::Place(of, queue, number) => {
+                is_theirs(of, number)
+                    && !self
+                        .state
+                        .places
+                        .contains_key(&(of.clone(), queue.clone(), number.clone()))
+            }
+            _ => false,
+        };
+        let deadlines = self.state.deadlines.iter().filter(|(_, one)| is_place(one));
+        let deadlines: Vec<(TimeMs, Deadline)> = deadlines.cloned().collect();
+        for (due, deadline) in deadlines {
+            self.cancel_deadline(due, deadline);
+        }
+    }
+
+    /// The person of whom the last row was just erased. Replies that are kept may still name that person.
+    pub(crate) fn take_erased_subject(&mut self) -> Option<DataSubject> {
+        self.state.batch.forgotten.take()
+    }
+
+    /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
+    pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
+        if self.state.erasures.is_empty()
+            || self
+                .state
+                .nodes
+                .values()
+                .any(|node| node.host.awaits_postgres)
+        {
+            return;
+        }
+        let wiped = self.state.nodes.values().map(|node| node.host.wiped);
+        let wiped = wiped.min().unwrap_or(0);
+        let over = self.state.erasures.values();
+        let over =
+            over.filter(|row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
+        let over: Vec<ErasureId> = over.map(|row| row.id).collect();
+        for id in over {
+            let Some(mut row) = self.state.erasures.remove(&id) else {
+                continue;
+            };
+            let backlog = ManualAction::ArchiveBacklog;
+            if self.has_level(3)
+                && !row.manual_actions.contains(&backlog)
+                && !rows.scan(Table::Tombstone, &[], None, 1).is_empty()
+            {
+                row.manual_actions.push(backlog);
+            }
+            row.confirmed_at = Some(self.state.meta.now);
+            let key = keys::completed_erasure(&row.tenant, id);
+            self.writer(rows).put(Table::Erased, &key, &row);
+            self.event("person.erasure_confirmed", id, []);
+        }
+    }
+}

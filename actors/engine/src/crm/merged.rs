@@ -1,0 +1,283 @@
+//! Customers who were merged into another one: what belonged to them goes over in portions, and their ids lead to the
+//! other one.
+//!
+//! Most customers have no more than one portion. A deadline stands while some rows are left, so that it goes on whatever
+//! becomes of the node that has asked for it.
+
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::command::Rejection;
+use strowger_model::crm::case::{CaseList, CaseSearch, find_cases};
+use strowger_model::crm::customer::{index_rows, read_customer};
+use strowger_model::crm::merge::{MergedRow, merged_into, read_merged};
+use strowger_model::crm::record::read_record;
+use strowger_model::crm::{HistorySubject, Interaction, Version, VersionContent, keys};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::limits;
+use strowger_model::outbound::task::{Task, keys as task_keys, read_task, tasks_by_index};
+use strowger_model::ports::{Rows, Table};
+
+use crate::Engine;
+
+impl Engine {
+    /// Goes on with customers who were merged: with one of them in each entry, so that no call waits for several.
+    pub(crate) fn continue_merges(&mut self, rows: &mut dyn Rows) {
+        let mut due = std::mem::take(&mut self.state.batch.merges).into_iter();
+        let first = due.next();
+        let row = first.and_then(|(tenant, from)| read_merged(rows, &tenant, &from));
+        if let Some(row) = row.filter(|row| row.is_moving) {
+            self.move_merge_batch(rows, row);
+        }
+        for (tenant, from) in due {
+            self.state
+                .set_deadline(self.state.meta.now, Deadline::Merge(tenant, from));
+        }
+    }
+
+    /// Moves the next rows of a merged customer. A deadline stands if some may be left.
+    pub(crate) fn move_merge_batch(&mut self, rows: &mut dyn Rows, mut row: MergedRow) {
+        let mut room = limits::MERGED_AT_ONCE;
+        room -= self.move_contacts(rows, &row, room);
+        room -= self.move_records(rows, &row, room);
+        room -= self.move_cases(rows, &row, room);
+        room -= self.move_tasks(rows, &row, room);
+        room -= self.move_listed(rows, &row, room);
+        row.is_moving = room == 0;
+        self.store_merged(rows, &row);
+        if row.is_moving {
+            let deadline = Deadline::Merge(row.tenant.clone(), row.from.clone());
+            self.state.set_deadline(self.state.meta.now, deadline);
+        }
+        self.mark_customer_dirty(&row.tenant, &row.into);
+    }
+
+    fn move_contacts(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+        let (tenant, from, into) = (&row.tenant, &row.from, &row.into);
+        let timeline = keys::timeline(tenant, from);
+        let page = rows.scan(Table::Interaction, &timeline, None, most);
+        for (key, value) in &page {
+            self.writer(rows).delete(Table::Interaction, key);
+            let Some(mut contact) = decode_row::<Interaction>(value) else {
+                continue;
+            };
+            contact.customer = into.clone();
+            let key = keys::interaction(tenant, into, contact.at, contact.id);
+            self.writer(rows).put(Table::Interaction, &key, &contact);
+            let record = contact.call.and_then(|call| read_cdr(rows, call));
+            let is_theirs = |record: &CdrRow| record.customer.as_ref() == Some(from);
+            if let Some(mut record) = record.filter(is_theirs) {
+                record.customer = Some(into.clone());
+                let key = record.id.0.to_be_bytes();
+                self.writer(rows).put(Table::Cdr, &key, &record);
+            }
+        }
+        page.len()
+    }
+
+    fn move_records(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+        let prefix = keys::customer_records(&row.tenant, &row.from);
+        let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+        for (key, _) in &page {
+            let known = keys::parse_customer_record(key)
+                .and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
+            let known = known.filter(|one| one.content.customer.as_ref() == Some(&row.from));
+            let Some(known) = known else {
+                // The row leads nowhere, and would be found again and again.
+                self.writer(rows).delete(Table::RecordByCustomer, key);
+                continue;
+            };
+            let mut content = known.content.clone();
+            content.customer = Some(row.into.clone());
+            let by = row.by.clone();
+            self.write_record(rows, &row.tenant, Some(&known), content, None, by);
+        }
+        page.len()
+    }
+
+    fn move_cases(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+        let search = CaseSearch {
+            lists: vec![CaseList::Customer(row.from.clone())],
+            most,
+            look_at: usize::MAX,
+            ..CaseSearch::default()
+        };
+        let found = find_cases(rows, &row.tenant, &search, |_| true).cases;
+        let count = found.len();
+        for case in found {
+            self.move_case_to_customer(rows, case, (&row.into, row.by.clone()));
+        }
+        count
+    }
+
+    fn move_tasks(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+        let prefix = task_keys::by_customer(&row.tenant, &row.from);
+        let tasks = tasks_by_index(rows, &row.tenant, (&prefix, None), most);
+        for before in &tasks {
+            let mut task = before.clone();
+            task.customer = Some(row.into.clone());
+            // The main number is that of the card which has stayed.
+            task.is_main_number = false;
+            self.write_task(rows, Some(before), task);
+            if let Some(task) = read_task(rows, &row.tenant, before.id) {
+                self.end_double(rows, &row.into, &task);
+            }
+        }
+        tasks.len()
+    }
+
+    /// Nobody is called twice for one campaign because two cards were made one. A call that was promised for a case
+    /// stays, and so does one that goes on. Of the others, one on which somebody has agreed with the customer does.
+    fn end_double(&mut self, rows: &mut dyn Rows, into: &CustomerId, task: &Task) {
+        if !task.state.is_open() {
+            return;
+        }
+        let prefix = task_keys::by_customer(&task.tenant, into);
+        let own = tasks_by_index(rows, &task.tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        let mut own = own.into_iter();
+        let other = own.find(|other| {
+            let is_same = other.campaign == task.campaign && other.state.is_open();
+            is_same && other.id != task.id
+        });
+        let is_free = |task: &Task| task.case.is_none() && !task.is_in_progress();
+        let is_promised = |task: &Task| task.agent.is_some() || task.agreed.is_some();
+        let spare = match other {
+            Some(other) if is_free(&other) && is_promised(task) && !is_promised(&other) => {
+                Some(other)
+            }
+            Some(_) if is_free(task) => Some(task.clone()),
+            other => other.filter(is_free),
+        };
+        if let Some(spare) = spare {
+            let why = "the same person has another task there";
+            self.end_task(rows, spare, why.to_owned());
+        }
+    }
+
+    /// Rules of campaigns do not put somebody on a list again whom they have put there under the other id.
+    fn move_listed(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
+        let prefix = task_keys::listings_by_customer(&row.tenant, &row.from);
+        let own = task_keys::listings_by_customer(&row.tenant, &row.into);
+        let page = rows.scan(Table::TaskIndex, &prefix, None, most);
+        for (key, at) in &page {
+            let campaign = key.get(prefix.len()..).unwrap_or_default();
+            let new = [own.as_slice(), campaign].concat();
+            let known = rows.get(Table::TaskIndex, &new);
+            let mut writer = self.writer(rows);
+            writer.delete(Table::TaskIndex, key);
+            // Both are times, the later of which is the greater one.
+            if known.is_none_or(|known| known < *at) {
+                writer.put_bytes(Table::TaskIndex, &new, at.clone());
+            }
+        }
+        page.len()
+    }
+
+    /// Lets a customer begin anew under an id that was merged into another one: the two were not the same person after
+    /// all. That must be meant, so the version has to be that of a new customer. Returns the last one there was.
+    pub(crate) fn reuse_merged_id(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (id, is_known, expected): (&CustomerId, bool, Option<u64>),
+    ) -> Result<Option<u64>, Rejection> {
+        let merged = if is_known {
+            None
+        } else {
+            read_merged(rows, tenant, id)
+        };
+        let Some(row) = merged else {
+            return Ok(None);
+        };
+        if row.is_moving || expected != Some(0) {
+            return Err(merged_rejection(&row));
+        }
+        let mut writer = self.writer(rows);
+        for key in row.keys() {
+            writer.delete(Table::Merged, &key);
+        }
+        Ok(Some(row.version))
+    }
+
+    /// Lets the history of a new customer go on behind the last version that there was under this id. Returns the
+    /// version of the new one.
+    pub(crate) fn resume_version_history(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (id, last): (&CustomerId, Option<u64>),
+    ) -> u64 {
+        let Some((last, mut customer)) = last.zip(read_customer(rows, tenant, id)) else {
+            return 1;
+        };
+        customer.version = last + 1;
+        let key = keys::customer(tenant, id);
+        self.writer(rows).put(Table::Customer, &key, &customer);
+        customer.version
+    }
+
+    /// Forgets one of those who were merged into a customer who is being removed. True if it did: others may be left.
+    pub(crate) fn remove_next_merged(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: &CustomerId,
+    ) -> bool {
+        let Some(row) = merged_into(rows, tenant, id).into_iter().next() else {
+            return false;
+        };
+        if row.is_moving {
+            self.move_merge_batch(rows, row);
+            return true;
+        }
+        let of = HistorySubject::Customer(row.from.clone());
+        if self.state.batch.erases {
+            self.wipe_former(rows, &row);
+        }
+        self.delete_versions(rows, tenant, &of);
+        let mut writer = self.writer(rows);
+        for key in row.keys() {
+            writer.delete(Table::Merged, &key);
+        }
+        true
+    }
+
+    /// Rows that have stood under a former id are gone, but the disks may still have their old files. To delete them
+    /// again has these places written anew.
+    fn wipe_former(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
+        let (tenant, from) = (&row.tenant, &row.from);
+        let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
+        let history = keys::history(tenant, &HistorySubject::Customer(from.clone()));
+        let versions = rows.scan(Table::History, &history, None, most);
+        let mut gone = vec![(Table::Customer, keys::customer(tenant, from))];
+        for (_, version) in &versions {
+            let content = decode_row::<Version>(version).map(|version| version.content);
+            if let Some(VersionContent::Customer(profile)) = content {
+                gone.extend(index_rows(tenant, &profile));
+            }
+        }
+        // All contacts lie between these two.
+        let timeline = keys::timeline(tenant, from);
+        let end = [timeline.as_slice(), &[u8::MAX; 16]].concat();
+        gone.extend([timeline, end].map(|key| (Table::Interaction, key)));
+        let mut writer = self.writer(rows);
+        for (table, key) in gone {
+            writer.delete(table, &key);
+        }
+    }
+
+    pub(crate) fn store_merged(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
+        let [key, leading] = row.keys();
+        let mut writer = self.writer(rows);
+        writer.put(Table::Merged, &key, row);
+        writer.put_bytes(Table::Merged, &leading, Vec::new());
+    }
+}
+
+/// The answer to somebody who would change a customer who is another one now.
+pub(crate) fn merged_rejection(row: &MergedRow) -> Rejection {
+    let (from, into) = (&row.from, &row.into);
+    Rejection::Conflict(format!(
+        "customer {from} was merged into {into}: change that one"
+    ))
+}

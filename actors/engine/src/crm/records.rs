@@ -1,0 +1,283 @@
+//! Records: changes, and their removal with the customer to whom they belong; and the history of records and
+//! customers.
+//!
+//! Their rows are read and written at once, like those of customers. Invariants: a record that belongs to a
+//! customer has one index row, which is removed with it; so have former versions, and leads with which an agent is to
+//! go on.
+
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::from_file::{ColumnHashes, FileColumns};
+use strowger_model::crm::journal::ImportedChange;
+use strowger_model::crm::lead::owner_index_key;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::crm::record::read_record;
+use strowger_model::crm::{HistorySubject, Record, RecordContent, Version, WrittenBy, field, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CustomerId, KindName, RecordId, TenantId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::time::TimeMs;
+
+use super::customers::UpsertResult;
+use crate::Engine;
+
+impl Engine {
+    /// Makes a record or replaces its content.
+    pub(crate) fn put_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut content: RecordContent,
+        expected: Option<u64>,
+    ) -> Result<Reply, Rejection> {
+        content.check().map_err(Rejection::Conflict)?;
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let kind = content.kind.clone();
+        let spec = site.kind(&kind);
+        let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of record {kind}")))?;
+        if content.id.as_str().is_empty() {
+            content.id = RecordId::minted(&kind, self.mint_id());
+        }
+        let id = content.id.clone();
+        let known = read_record(rows, tenant, &kind, &id);
+        let version = known.as_ref().map_or(0, |known| known.version);
+        if expected.is_some_and(|expected| expected != version) {
+            let what = match version {
+                0 => format!("{kind} {id} does not exist"),
+                _ => format!("{kind} {id} is at version {version}"),
+            };
+            return Err(Rejection::Conflict(what));
+        }
+        let before = known.as_ref().map(|known| &known.content.fields);
+        field::check_values(&spec.fields, before, &content.fields).map_err(Rejection::Conflict)?;
+        // The customer may have been merged since the wish was written.
+        content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
+        if let Some(customer) = &content.customer
+            && read_customer(rows, tenant, customer).is_none()
+        {
+            return Err(Rejection::NotFound(format!("customer {customer}")));
+        }
+        let customer = content.customer.as_ref().map(ToString::to_string);
+        let by = self.written_by();
+        let taken = self.write_record(rows, tenant, known.as_ref(), content, None, by);
+        let (event, version) = match taken {
+            UpsertResult::Created => ("record.created", 1),
+            UpsertResult::Updated => ("record.changed", version + 1),
+            UpsertResult::Unchanged => return Ok(Reply::Record { id, version }),
+        };
+        let fields = [
+            ("kind", Value::from(kind.as_str())),
+            ("customer", customer.into()),
+            ("version", version.into()),
+        ];
+        self.event(event, &id, fields);
+        Ok(Reply::Record { id, version })
+    }
+
+    /// Removes a record with its history.
+    pub(crate) fn delete_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        kind: &KindName,
+        id: &RecordId,
+    ) -> Result<Reply, Rejection> {
+        let known = read_record(rows, tenant, kind, id);
+        let known = known.ok_or_else(|| Rejection::NotFound(format!("{kind} {id}")))?;
+        self.remove_record(rows, &known);
+        if let Some(customer) = &known.content.customer {
+            self.mark_customer_dirty(tenant, customer);
+        }
+        self.event("record.deleted", id, [("kind", kind.as_str().into())]);
+        Ok(Reply::Done)
+    }
+
+    /// Removes records of a customer with their history, in portions. True if some may be left.
+    pub(crate) fn remove_records_of(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> bool {
+        let (prefix, most) = (
+            keys::customer_records(tenant, customer),
+            limits::RECORDS_REMOVED,
+        );
+        let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
+        for (key, _) in &page {
+            let found = match keys::parse_customer_record(key) {
+                Some((kind, id)) => read_record(rows, tenant, &kind, &id),
+                None => None,
+            };
+            match found {
+                Some(record) => self.remove_record(rows, &record),
+                // The row leads nowhere, and would be found again and again.
+                None => self.writer(rows).delete(Table::RecordByCustomer, key),
+            }
+        }
+        page.len() == most
+    }
+
+    pub(crate) fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
+        let (tenant, content) = (&record.tenant, &record.content);
+        let of = HistorySubject::Record(content.kind.clone(), content.id.clone());
+        self.delete_versions(rows, tenant, &of);
+        let mut writer = self.writer(rows);
+        for key in index_rows(record) {
+            writer.delete(Table::RecordByCustomer, &key);
+        }
+        let key = keys::record(tenant, &content.kind, &content.id);
+        writer.delete(Table::Record, &key);
+    }
+
+    /// Writes a record from a file.
+    pub(crate) fn import_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (content, file): (RecordContent, FileColumns<'_>),
+        by: WrittenBy,
+    ) -> UpsertResult {
+        let known = read_record(rows, tenant, &content.kind, &content.id);
+        if file.names.is_empty() {
+            return self.write_record(rows, tenant, known.as_ref(), content, None, by);
+        }
+        let (whole, copied) = file.merge_record(known.as_ref(), content);
+        if whole.check().is_err() {
+            // Together with what people have written since the row was read, it is too much.
+            return UpsertResult::Unchanged;
+        }
+        self.write_record(rows, tenant, known.as_ref(), whole, Some(copied), by)
+    }
+
+    /// Writes a record and the row that leads to it from its customer. `copied` has the hashes of its texts, if it
+    /// comes from a file.
+    pub(crate) fn write_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        known: Option<&Record>,
+        content: RecordContent,
+        copied: Option<ColumnHashes>,
+        by: WrittenBy,
+    ) -> UpsertResult {
+        let before = || known.map(|known| known.copied.clone());
+        let copied = copied.or_else(before).unwrap_or_default();
+        if let Some(same) = known.filter(|known| known.content == content) {
+            if same.copied != copied {
+                let row = Record {
+                    copied,
+                    ..same.clone()
+                };
+                let key = keys::record(tenant, &row.content.kind, &row.content.id);
+                self.writer(rows).put(Table::Record, &key, &row);
+            }
+            return UpsertResult::Unchanged;
+        }
+        let now = self.state.meta.now;
+        let record = Record {
+            tenant: tenant.clone(),
+            version: known.map_or(0, |known| known.version) + 1,
+            created_at: known.map_or(now, |known| known.created_at),
+            updated_at: now,
+            written_by: by,
+            content,
+            copied,
+        };
+        let (kind, id) = (&record.content.kind, &record.content.id);
+        if let Some(known) = known {
+            let of = HistorySubject::Record(kind.clone(), id.clone());
+            self.archive_version(rows, tenant, &of, known.into());
+        }
+        let old = known.map(index_rows).unwrap_or_default();
+        let new = index_rows(&record);
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::RecordByCustomer, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::RecordByCustomer, key, Vec::new());
+        }
+        writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
+        self.journal_import_change(|| ImportedChange::for_record(known, &record));
+        let before = known.and_then(|known| known.content.customer.as_ref());
+        for owner in before.into_iter().chain(&record.content.customer) {
+            self.mark_customer_dirty(tenant, owner);
+        }
+        match known {
+            Some(_) => UpsertResult::Updated,
+            None => UpsertResult::Created,
+        }
+    }
+
+    /// The writer of changes that follow from the command being applied.
+    pub(crate) fn written_by(&self) -> WrittenBy {
+        match &self.state.batch.author {
+            Some(name) => WrittenBy::Token(name.clone()),
+            None => WrittenBy::Exchange,
+        }
+    }
+
+    /// Keeps the version of a thing that is about to be replaced. The one that is then one too many goes.
+    pub(crate) fn archive_version(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        of: &HistorySubject,
+        mut version: Version,
+    ) {
+        if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_KEPT) {
+            let key = keys::version(tenant, of, oldest);
+            let row = rows.get(Table::History, &key);
+            if let Some(row) = row.and_then(|row| decode_row::<Version>(&row)) {
+                self.forget_version(rows, &key, row.until);
+            }
+        }
+        let now = self.state.meta.now;
+        version.until = Some(now);
+        let key = keys::version(tenant, of, version.number);
+        let mut writer = self.writer(rows);
+        writer.put(Table::History, &key, &version);
+        writer.put_bytes(Table::HistoryByAge, &keys::by_age(now, &key), Vec::new());
+    }
+
+    /// Removes the history of a thing that is being removed.
+    pub(crate) fn delete_versions(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        of: &HistorySubject,
+    ) {
+        let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
+        let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
+        for (key, row) in &page {
+            let until = decode_row::<Version>(row).and_then(|row| row.until);
+            self.forget_version(rows, key, until);
+        }
+    }
+
+    fn forget_version(&mut self, rows: &mut dyn Rows, key: &[u8], until: Option<TimeMs>) {
+        let mut writer = self.writer(rows);
+        writer.delete(Table::History, key);
+        if let Some(until) = until {
+            writer.delete(Table::HistoryByAge, &keys::by_age(until, key));
+        }
+    }
+}
+
+/// The rows that lead to a record: from its customer, and for a lead from the agent who goes on with it.
+fn index_rows(record: &Record) -> Vec<Vec<u8>> {
+    let (content, made_at) = (&record.content, record.created_at);
+    let (kind, id) = (&content.kind, &content.id);
+    let of_customer = content
+        .customer
+        .as_ref()
+        .map(|customer| keys::customer_record(&record.tenant, customer, kind, made_at, id));
+    of_customer
+        .into_iter()
+        .chain(owner_index_key(record))
+        .collect()
+}

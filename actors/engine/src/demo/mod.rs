@@ -1,0 +1,4 @@
+//! The demo's history: the rules that `apply` runs.
+
+mod business;
+mod history;

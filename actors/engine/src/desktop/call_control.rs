@@ -1,0 +1,346 @@
+//! Calls that people control at their screens while the phone stands beside it: a ringing phone answers by
+//! itself or declines, a talk is put on hold and resumed, and a phone hangs up.
+//!
+//! Nothing is asked of a phone that not every phone can do. To answer, it is called anew and asked to pick
+//! up by itself; the first ringing ends before that, so that a phone with one line is free. A hold by
+//! command is one of the exchange: the phone goes on as before, and hears nothing.
+//!
+//! Invariants: nobody lets the phone of somebody else answer, except administrators; a hold that the phone
+//! itself has begun is ended there.
+
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
+use strowger_model::command::{LegAction, Rejection};
+use strowger_model::ids::{AgentId, CallId, LegId, TenantId};
+use strowger_model::ivr::flow::bot::BotStatus;
+use strowger_model::pbx::calls::is_ringing_leg;
+
+use crate::Engine;
+
+impl Engine {
+    /// A live call of a tenant, and the agent for whom somebody acts in it.
+    pub(crate) fn call_and_agent(
+        &self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(&CallRow, Option<&AgentRow>), Rejection> {
+        // The answer is the same as for a call that never existed.
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let Some(agent) = agent else {
+            return Ok((call, None));
+        };
+        let row = self.state.agents.get(&(tenant.clone(), agent.clone()));
+        let row = row.ok_or_else(|| Rejection::NotFound(format!("agent {agent}")))?;
+        Ok((call, Some(row)))
+    }
+
+    /// The legs of the phones that ring for a call: those of this agent, or else of the party that rings
+    /// first.
+    fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
+        let is_meant = |leg: &&LegRow| {
+            let is_own = match row {
+                Some(row) => self.is_agent_leg(call, leg, row),
+                None => matches!(leg.role, LegRole::Agent(_) | LegRole::Extension(_)),
+            };
+            is_own && is_ringing_leg(leg) && leg.seen == ObservedLegState::Fresh
+        };
+        let Some(first) = call.legs.iter().find(is_meant) else {
+            return Vec::new();
+        };
+        let own = call.legs.iter().filter(|leg| leg.role == first.role);
+        own.filter(is_meant).cloned().collect()
+    }
+
+    /// Lets the phones of an agent answer by themselves that ring for a call, or else those that ring first.
+    pub(crate) fn answer_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        if call.is_preview() && row.is_none_or(|row| self.live_agent_leg(call, row).is_some()) {
+            let rings = call.is_originating()
+                && !call.requests_auto_answer()
+                && !row.is_some_and(|row| row.seated_by_other);
+            self.dial_preview(id);
+            return if rings {
+                self.answer_by_command(tenant, id, agent)
+            } else {
+                Ok(())
+            };
+        }
+        if row.is_some_and(|row| row.seated_by_other) {
+            let what = "a supervisor has chosen this phone, so it is answered by hand";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        self.answer_phones(id, self.ringing_phones(call, row))
+    }
+
+    fn answer_phones(&mut self, id: CallId, mut rung: Vec<LegRow>) -> Result<(), Rejection> {
+        // A carrier does not pass auto-answer on.
+        rung.retain(|leg| leg.external.is_none());
+        let first = rung.first();
+        let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
+        if first.answers {
+            return Ok(());
+        }
+        for before in rung {
+            self.call_anew(id, before);
+        }
+        Ok(())
+    }
+
+    /// Ends the ringing at a phone, and calls it anew with the wish to answer by itself.
+    fn call_anew(&mut self, id: CallId, before: LegRow) {
+        self.mark_ending(id, before.id, Cause::ELSEWHERE);
+        let leg = LegRow {
+            id: LegId(self.mint_id()),
+            started_at: self.state.meta.now,
+            answers: true,
+            after: Some(before.id),
+            sip_call_id: String::new(),
+            ..before
+        };
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.legs.push(leg);
+        }
+    }
+
+    /// Puts those on hold with whom an agent talks, or else the called party rather than the caller; or
+    /// lets them talk on.
+    pub(crate) fn hold_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        (on, agent): (bool, Option<&AgentId>),
+    ) -> Result<(), Rejection> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        let is_meant = |leg: &&LegRow| match row {
+            Some(row) => self.is_agent_leg(call, leg, row),
+            None => match &leg.role {
+                LegRole::Agent(_) | LegRole::Extension(_) => true,
+                LegRole::Caller => call.from.extension.is_some(),
+                LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+            },
+        };
+        let leg = call
+            .connected_legs()
+            .filter(is_meant)
+            .last()
+            .map(|leg| leg.id);
+        self.hold_leg(tenant, id, leg, on)
+    }
+
+    fn hold_leg(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        leg: Option<LegId>,
+        on: bool,
+    ) -> Result<(), Rejection> {
+        let (call, _) = self.call_and_agent(tenant, id, None)?;
+        let is_up = call.whisper_leg().is_none()
+            && call.connected_legs().all(|leg| leg.answered_at.is_some());
+        let holds = call
+            .connected_legs()
+            .find(|one| is_up && Some(one.id) == leg);
+        let holds = holds.ok_or_else(|| {
+            Rejection::Conflict(format!("nobody talks in {id} who can hold the others"))
+        })?;
+        if holds.is_recovering() {
+            let what = "the phone is reconnecting after a failover; try again in a few seconds";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        if holds.held == on {
+            return Ok(());
+        }
+        if !on && !holds.held_here {
+            let what = "the phone itself holds: press its key to talk on";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        let leg = holds.id;
+        let row = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg));
+        if let Some(row) = row {
+            (row.held, row.held_here) = (on, on);
+        }
+        self.hold_updated(id, leg, self.state.meta.now, true);
+        Ok(())
+    }
+
+    /// The phones of an agent that ring for a call decline it, or else those that ring first. A caller of a
+    /// queue is offered to the next agent; any other call goes on as if the extension were busy.
+    pub(crate) fn decline_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        let rung = self.ringing_phones(call, row);
+        self.decline_phones(tenant, id, &rung)
+    }
+
+    fn decline_phones(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        rung: &[LegRow],
+    ) -> Result<(), Rejection> {
+        let (call, _) = self.call_and_agent(tenant, id, None)?;
+        let first = rung.first().cloned();
+        let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
+        let LegRole::Agent(own) = &first.role else {
+            self.decline_at_extension(id, &first);
+            return Ok(());
+        };
+        // A callback rings at agents before anybody has a place in the queue.
+        if call.visit.is_none() {
+            self.callback_offer_missed(id, own);
+            return Ok(());
+        }
+        let call = call.clone();
+        // The record tells this from an offer that nobody has answered.
+        for leg in rung {
+            self.mark_ending(id, leg.id, Cause::from_status(603));
+        }
+        self.end_offer(id, own);
+        self.offer_rejected(&call, &(tenant.clone(), own.clone()), Cause::BUSY);
+        Ok(())
+    }
+
+    /// Hangs up the phone of an agent. The others go on as if that had been done by hand: they talk with
+    /// each other, hear the questions of the queue, or hang up as well. A phone that rings declines.
+    pub(crate) fn leave_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        agent: &AgentId,
+    ) -> Result<(), Rejection> {
+        let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
+        if call.is_ringing_customer() && call.placed_by.as_ref() == Some(agent) {
+            return self.hang_up(tenant, id);
+        }
+        let own = row.and_then(|row| self.live_agent_leg(call, row));
+        let own =
+            own.ok_or_else(|| Rejection::Conflict(format!("agent {agent} is not in {id}")))?;
+        if own.answered_at.is_some() {
+            let stays = (own.want == DesiredLegState::Answer).then_some(own.id);
+            if let Some(leg) = stays {
+                self.mark_ending(id, leg, Cause::NORMAL);
+            }
+            return Ok(());
+        }
+        // The agent calls: from this phone, which is not connected yet, or by command.
+        let is_prompting = call.is_originating();
+        if is_prompting || own.role == LegRole::Caller {
+            if is_prompting {
+                // Otherwise the same call of a campaign would ring again and again.
+                self.task_offer_missed(id);
+            }
+            return self.hang_up(tenant, id);
+        }
+        self.decline_by_command(tenant, id, Some(agent))
+    }
+
+    /// Answers, holds, resumes or hangs up one leg. Ringing phones of the same party are treated as one.
+    pub(crate) fn control_leg(
+        &mut self,
+        tenant: &TenantId,
+        (id, leg): (CallId, LegId),
+        action: LegAction,
+        agent: Option<&AgentId>,
+    ) -> Result<(), Rejection> {
+        let (call, agent_row) = self.call_and_agent(tenant, id, agent)?;
+        let is_active =
+            |row: &&LegRow| row.is_live() && !matches!(row.want, DesiredLegState::End(_));
+        let row = call
+            .leg(leg)
+            .filter(|row| !row.is_monitor())
+            .filter(is_active);
+        let row = row.ok_or_else(|| Rejection::NotFound(leg.to_string()))?;
+        if agent_row.is_some_and(|agent| !self.is_agent_leg(call, row, agent)) {
+            return Err(Rejection::Conflict(format!("{leg} is another party's leg")));
+        }
+        let is_phone = matches!(row.role, LegRole::Agent(_) | LegRole::Extension(_));
+        let is_ringing = |one: &&LegRow| {
+            is_phone
+                && one.role == row.role
+                && is_ringing_leg(one)
+                && one.seen == ObservedLegState::Fresh
+        };
+        let rung: Vec<LegRow> = call.legs.iter().filter(is_ringing).cloned().collect();
+        let has_peer = call.peers(leg).next().is_some() || call.consulting_leg().is_some();
+        match action {
+            LegAction::Answer if agent.is_some() || call.is_preview() => {
+                self.answer_by_command(tenant, id, agent)
+            }
+            LegAction::Answer => self.answer_phones(id, rung),
+            LegAction::Hold | LegAction::Resume => {
+                let is_internal = is_phone || self.party_at(call, row).extension.is_some();
+                self.hold_leg(
+                    tenant,
+                    id,
+                    is_internal.then_some(leg),
+                    action == LegAction::Hold,
+                )
+            }
+            LegAction::Hangup if call.is_originating() => {
+                self.task_offer_missed(id);
+                self.hang_up(tenant, id)
+            }
+            LegAction::Hangup if !rung.is_empty() => self.decline_phones(tenant, id, &rung),
+            LegAction::Hangup
+                if call.is_caller_leg(row) && (!has_peer || row.answered_at.is_none()) =>
+            {
+                self.hang_up(tenant, id)
+            }
+            LegAction::Hangup => {
+                let cause = row.answered_at.map_or(Cause::CANCELLED, |_| Cause::NORMAL);
+                self.mark_ending(id, leg, cause);
+                Ok(())
+            }
+        }
+    }
+
+    pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
+        // The answer is the same as for a call that never existed.
+        let Some(row) = self
+            .state
+            .calls
+            .get(&call)
+            .filter(|row| row.tenant == *tenant)
+        else {
+            return Err(Rejection::NotFound(call.to_string()));
+        };
+        let has_bot_spoken = self.has_level(3)
+            && row
+                .bot_session()
+                .is_some_and(|session| session.status == BotStatus::Active);
+        // As if the calling extension had hung up.
+        let is_cancel = self.has_level(3)
+            && (row.is_ringing_first_party() && row.task.is_none()
+                || row.is_ringing() && row.from.extension.is_some());
+        let ending = match (&row.ending, row.answered_at) {
+            (Some(ending), _) => *ending,
+            (None, Some(_)) => (Disposition::Answered, Cause::NORMAL),
+            (None, None) if has_bot_spoken => (Disposition::Answered, Cause::NORMAL),
+            (None, None) if is_cancel => (Disposition::Abandoned, Cause::CANCELLED),
+            (None, None) => (Disposition::Rejected, Cause::REMOVED),
+        };
+        self.clear_call(call, ending);
+        Ok(())
+    }
+}

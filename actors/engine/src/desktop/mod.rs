@@ -1,0 +1,9 @@
+//! Agent desktop: the rules that `apply` runs.
+
+mod call_control;
+mod faq;
+mod help;
+pub(crate) mod outcomes;
+mod required_fields;
+mod unanswered;
+pub(crate) mod wrap_up;

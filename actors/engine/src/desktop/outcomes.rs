@@ -1,0 +1,729 @@
+//! After the talk: agents say how it went, write a note, and end their wrap-up.
+//!
+//! Where a queue forces an outcome, wrap-up goes on until the agent has chosen one, by screen or by phone.
+//! An agent cannot end it before; a supervisor can, and after [`limits::OUTCOME_WAIT_MS`] it ends by itself.
+//! Then the record says that none was given.
+//!
+//! Invariants: an agent writes only about own talks; what is written about a call that is over stands in
+//! its record and on the customer's timeline in the same commit.
+
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::command::{Action, Rejection};
+use strowger_model::crm::{Interaction, OfferResult, keys};
+use strowger_model::deadline::Deadline;
+use strowger_model::desktop::notes::{
+    AgentScriptPath, ChosenOutcome, NONE_GIVEN, OfferAnswer, SummaryEntry, TalkNote,
+};
+use strowger_model::desktop::session::LastTalk;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, CallId, ClientName, QueueName, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::{ClientSpec, OutcomeRule};
+use strowger_state::State;
+use strowger_state::pbx::station::unknown_agent;
+
+use crate::Engine;
+
+/// Contacts of one customer that are looked through for a call: they began in the same millisecond.
+const CONTACTS_AT_ONCE: usize = 16;
+
+impl Engine {
+    /// The talk of an agent that ends now, with the wrap-up behind it: of so many ms, and longer if the
+    /// queue wants an outcome that the agent has not chosen yet.
+    pub(crate) fn build_last_talk(
+        &self,
+        key: &TenantKey<AgentId>,
+        call: &CallRow,
+        (queue, wrap_ms): (Option<&QueueName>, u64),
+    ) -> LastTalk {
+        let now = self.state.meta.now;
+        let outcome = if self.has_level(3) {
+            call.summary.outcome_for(&key.1, call.attribution())
+        } else {
+            call.summary.outcome_of(&key.1)
+        };
+        let outcome = outcome.map(str::to_owned);
+        let site = self.site(&key.0);
+        let spec = queue.and_then(|queue| site?.queues.get(queue));
+        let client = self.client_in_queue(call, queue).filter(|client| {
+            site.and_then(|site| site.clients.get(client))
+                .is_some_and(ClientSpec::has_desktop_content)
+        });
+        let has_outcomes =
+            site.is_some_and(|site| site.outcomes_for(client.as_ref()).next().is_some());
+        let task = self.task_handled_by(call, &key.1, queue);
+        let campaign = task.and_then(|task| site?.campaign(&task.campaign));
+        let rule = campaign
+            .map(|spec| spec.outcome)
+            .or(spec.map(|spec| spec.outcome));
+        let is_forced = rule == Some(OutcomeRule::Forced);
+        // The customer is on disk, so `settle_required_fields` removes those that are set.
+        let required = campaign
+            .map(|spec| &spec.required_fields)
+            .or(spec.map(|spec| &spec.required_fields));
+        // Somebody who asked not to be shown is not shown here either.
+        let other = Some(self.served_party(call)).filter(|other| !other.hidden);
+        let number = other.as_ref().map(|other| match other.e164 {
+            Some(number) => number.to_string(),
+            None => other.number.clone(),
+        });
+        LastTalk {
+            call: call.id,
+            number: number.unwrap_or_default(),
+            name: other.map(|other| other.display).unwrap_or_default(),
+            queue: queue.cloned(),
+            customer: call.customer.clone(),
+            ended_at: now,
+            awaits_outcome: is_forced && has_outcomes && outcome.is_none(),
+            outcome,
+            missing_fields: required.cloned().unwrap_or_default(),
+            wraps_until: now.plus(wrap_ms),
+            has_note: call.summary.note_of(&key.1).is_some(),
+            task: task.cloned(),
+            is_proven: call.from.is_authenticated(),
+            client,
+        }
+    }
+
+    /// A leg has ended on which an agent may have talked without a queue. Nothing is wrapped up unless it was a call
+    /// for a campaign, but the agent can call there again, and the last words of the note may still be on their way.
+    pub(crate) fn direct_call_ended(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let is_up = |one: &LegRow| one.answered_at.is_some() && !one.is_monitor();
+        let mut others = call.legs.iter().filter(|other| other.id != leg.id);
+        let is_page = self
+            .site(&call.tenant)
+            .is_some_and(|site| site.pages.contains_key(&call.to));
+        let has_talked = is_up(leg) && others.any(is_up) && !is_page
+            // An agent who answers a surplus call too late has not heard the callee.
+ && !(call.is_unattended() && call.answered_at.is_none() && call.transfers.is_empty());
+        let station = State::station_of(call, &leg.role).filter(|_| has_talked);
+        let Some(key) = station.and_then(|station| self.agent_at(&station)) else {
+            return;
+        };
+        let called = call.case.map(|case| (key.0.clone(), case, call.started_at));
+        self.state.batch.cases.called.extend(called);
+        let agent = self.state.agents.get(&key);
+        // The talk that is being wrapped up stays the last one.
+        let is_free = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
+        let agent = agent.filter(is_free);
+        // An agent who has signed out during a call for a campaign has had that talk all the same.
+        let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == key.1);
+        if agent.is_none_or(|agent| !is_own_task && !self.is_agent_leg(call, leg, agent)) {
+            return;
+        }
+        let task = self.task_handled_by(call, &key.1, None);
+        // A former receiver who was only consulted has no second wrap-up.
+        if task.is_some() && !is_own_task {
+            return;
+        }
+        let wrap_ms = task.map_or(0, |_| self.wrap_up_ms(&key, call, None));
+        let mut last = self.build_last_talk(&key, call, (None, wrap_ms));
+        if leg.role == LegRole::Caller {
+            let number = last.task.as_ref().map(|task| task.number.to_string());
+            let number = number.unwrap_or_else(|| call.to.clone());
+            (last.number, last.name) = (number, String::new());
+        }
+        if last.task.is_some() {
+            return self.begin_wrap_up(&key, last);
+        }
+        if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+            agent.workplace.last = Some(last);
+        }
+        self.mark_draft_pending(&key);
+    }
+
+    /// The wrap-up time: the agent's own, else that of the queue or campaign.
+    pub(crate) fn wrap_up_ms(
+        &self,
+        key: &TenantKey<AgentId>,
+        call: &CallRow,
+        queue: Option<&QueueName>,
+    ) -> u64 {
+        if self
+            .state
+            .agents
+            .get(key)
+            .is_some_and(|agent| agent.manual_wrap_up.is_some())
+        {
+            return limits::WRAP_MAX_MS;
+        }
+        let site = self.site(&key.0);
+        let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
+        let inherited = || match queue {
+            Some(queue) => Some(site?.queues.get(queue)?.wrap_ms),
+            None => Some(
+                site?
+                    .campaign(&self.task_handled_by(call, &key.1, None)?.campaign)?
+                    .wrap_ms,
+            ),
+        };
+        own.or_else(inherited).unwrap_or(0)
+    }
+
+    /// Starts the wrap-up of an idle agent, after a call that no queue has offered.
+    pub(crate) fn begin_wrap_up(&mut self, key: &TenantKey<AgentId>, last: LastTalk) {
+        let until = last.wrap_up_ends_at();
+        // The time so far does not belong to the queue of the last caller.
+        self.count_agent_time(key);
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        agent.serving.clone_from(&last.queue);
+        agent.workplace.last = Some(last);
+        if until > self.state.meta.now && agent.signed_in {
+            agent.activity = AgentActivity::WrapUp(until);
+            self.state
+                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+            self.mark_fields_pending(key);
+        } else {
+            self.record_missing_outcome(key);
+        }
+    }
+
+    /// Has an agent's required fields checked later in this command. The talk is copied, as another may replace it.
+    pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
+        let last = self
+            .state
+            .agents
+            .get(key)
+            .and_then(|agent| agent.workplace.last.as_ref());
+        if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
+            self.state
+                .batch
+                .required_fields
+                .insert((key.clone(), last.call), last.clone());
+        }
+    }
+
+    /// Ends the wrap-up of an agent. A pause that was to follow begins. Nothing changes if it is over: its time
+    /// may have passed just now.
+    pub(crate) fn end_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        self.check_can_end_wrap_up(key)?;
+        let now = self.state.meta.now;
+        let agent = self
+            .state
+            .agents
+            .get(key)
+            .ok_or_else(|| unknown_agent(key))?;
+        if !matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            return Ok(());
+        }
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            agent.activity = AgentActivity::Idle;
+            agent.idle_since = now;
+        }
+        self.record_missing_outcome(key);
+        Ok(())
+    }
+
+    /// If wrap-up has ended while an outcome was missing, the record says that none was given.
+    pub(crate) fn record_missing_outcome(&mut self, key: &TenantKey<AgentId>) {
+        self.mark_fields_pending(key);
+        self.mark_draft_pending(key);
+        let agent = self.state.agents.get(key);
+        let agent = agent.filter(|agent| !matches!(agent.activity, AgentActivity::WrapUp(_)));
+        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let Some(last) = last.filter(|last| last.awaits_outcome).cloned() else {
+            return;
+        };
+        let fields = [
+            ("call", Value::from(last.call.to_string())),
+            ("queue", last.queue.map(|queue| queue.to_string()).into()),
+        ];
+        self.event("agent.outcome_missing", &key.1, fields);
+        self.note_outcome(key, last.call, NONE_GIVEN);
+        let outcome = ChosenOutcome {
+            name: NONE_GIVEN.to_owned(),
+            agent: Some(key.1.clone()),
+            by: self.writer_name(Some(&key.1)),
+            at: self.state.meta.now,
+            credited_to: None,
+        };
+        let entry = if self.has_level(3) {
+            SummaryEntry::MissingOutcome(outcome)
+        } else {
+            SummaryEntry::Outcome(outcome)
+        };
+        self.write_about(last.call, entry);
+    }
+
+    /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
+    fn note_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        let last = agent.workplace.last.as_mut();
+        let Some(last) = last.filter(|last| last.call == call) else {
+            return;
+        };
+        last.outcome = Some(name.to_owned());
+        let was_awaited = std::mem::take(&mut last.awaits_outcome);
+        // Nobody can ask an answering machine.
+        if name == MACHINE_OUTCOME && !last.missing_fields.is_empty() {
+            last.missing_fields.clear();
+        } else if !was_awaited {
+            return;
+        }
+        self.resume_wrap_up_timer(key);
+    }
+
+    /// Returns to the normal wrap-up time once nothing required is missing.
+    pub(super) fn resume_wrap_up_timer(&mut self, key: &TenantKey<AgentId>) {
+        let now = self.state.meta.now;
+        let until = self
+            .state
+            .agents
+            .get(key)
+            .filter(|agent| matches!(agent.activity, AgentActivity::WrapUp(_)))
+            .and_then(|agent| agent.workplace.last.as_ref())
+            .filter(|last| !last.is_incomplete())
+            .map(|last| last.wraps_until);
+        let Some(until) = until else {
+            return;
+        };
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        if until > now {
+            agent.activity = AgentActivity::WrapUp(until);
+            self.state
+                .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+        } else {
+            agent.activity = AgentActivity::Idle;
+            agent.idle_since = now;
+            self.mark_draft_pending(key);
+        }
+    }
+
+    /// The name under which the present writer is noted: the token's, or that of the agent who has
+    /// dialled a code.
+    pub(crate) fn writer_name(&self, agent: Option<&AgentId>) -> String {
+        let author = self.state.batch.author.clone();
+        author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
+    }
+
+    /// Refuses somebody who is no agent and would write about a call that the tenant never had, or about
+    /// one whose record is deleted. The answer is the same for both.
+    pub(crate) fn check_action_call(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        action: &Action,
+    ) -> Result<(), Rejection> {
+        let (Action::Outcome { call, agent, .. }
+        | Action::Note { call, agent, .. }
+        | Action::Offer { call, agent, .. }
+        | Action::Guide { call, agent, .. }) = action
+        else {
+            return Ok(());
+        };
+        if let Action::Outcome { outcome, .. } = action
+            && self.is_machine_outcome(outcome)
+        {
+            self.check_call_outcome(rows, tenant, (*call, agent.as_ref()), outcome)?;
+        }
+        // The talks of an agent are those of the agent's tenant: see `may_write`.
+        if agent.is_some() {
+            return Ok(());
+        }
+        self.check_call_exists(rows, tenant, *call)
+    }
+
+    /// Refuses a call that the tenant never had, or whose record is deleted.
+    pub(crate) fn check_call_exists(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        call: CallId,
+    ) -> Result<(), Rejection> {
+        let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
+        let is_theirs = live.unwrap_or_else(|| {
+            let mut new = self.state.batch.cdrs.iter();
+            match new.find(|cdr| cdr.call == call) {
+                Some(cdr) => cdr.tenant == *tenant,
+                None => read_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant),
+            }
+        });
+        if is_theirs {
+            Ok(())
+        } else {
+            Err(Rejection::NotFound(call.to_string()))
+        }
+    }
+
+    /// Refuses an agent who would write about the talk of somebody else. Others were asked for in
+    /// `Self::check_action_call`.
+    pub(crate) fn check_can_annotate(
+        &self,
+        tenant: &TenantId,
+        (call, agent): (CallId, Option<&AgentId>),
+    ) -> Result<(), Rejection> {
+        let key = agent.map(|agent| (tenant.clone(), agent.clone()));
+        if key.is_none_or(|key| self.is_agents_call(&key, call)) {
+            return Ok(());
+        }
+        Err(Rejection::NotFound(format!("talk of yours in {call}")))
+    }
+
+    /// Refuses an outcome that is neither shared nor the client's.
+    pub(crate) fn check_outcome_exists(
+        &self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        name: &str,
+    ) -> Result<(), Rejection> {
+        let site = self.site(tenant);
+        if site.is_some_and(|site| site.outcomes_for(client).any(|one| one == name)) {
+            return Ok(());
+        }
+        Err(Rejection::NotFound(format!(
+            "outcome \"{name}\" in the site"
+        )))
+    }
+
+    /// The same for a call. A campaign call also has the built-in outcome for an answering machine.
+    pub(crate) fn check_call_outcome(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<&AgentId>),
+        name: &str,
+    ) -> Result<(), Rejection> {
+        let is_campaign_call = || match self.state.calls.get(&id) {
+            Some(call) => call.task.is_some(),
+            None => self
+                .ended_call_cdr(rows, id)
+                .is_some_and(|cdr| cdr.task.is_some()),
+        };
+        if self.is_machine_outcome(name) && is_campaign_call() {
+            return Ok(());
+        }
+        let client = self.talk_client(rows, tenant, (id, agent));
+        self.check_outcome_exists(tenant, client.as_ref(), name)
+    }
+
+    /// Notes the outcome of a talk, and a note with it.
+    pub(crate) fn choose_outcome(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        client: Option<&ClientName>,
+        (name, note): (String, Option<String>),
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
+        // The built-in outcome depends on the CDR, so callers check it.
+        if !self.is_machine_outcome(&name) {
+            self.check_outcome_exists(tenant, client, &name)?;
+        }
+        if let Some(note) = &note {
+            check_text("the note", note, limits::NOTE_BYTES)?;
+        }
+        let own = agent.as_ref().map(|agent| (tenant.clone(), agent.clone()));
+        let of_call = |(key, row): (&TenantKey<AgentId>, &AgentRow)| {
+            let last = row.workplace.last.as_ref();
+            let is_theirs = key.0 == *tenant && last.is_some_and(|last| last.call == id);
+            is_theirs.then(|| key.clone())
+        };
+        // An outcome for the whole call is one for each agent who talked there.
+        let talked: Vec<TenantKey<AgentId>> = match own {
+            Some(own) => vec![own],
+            None => self.state.agents.iter().filter_map(of_call).collect(),
+        };
+        let live = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.visit.as_ref());
+        let last = talked.first().and_then(|key| self.state.agents.get(key));
+        let last = last.and_then(|agent| agent.workplace.last.as_ref());
+        let queue = live.map(|visit| &visit.queue);
+        let queue = queue.or_else(|| last.filter(|last| last.call == id)?.queue.as_ref());
+        let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
+        let queue = queue
+            .or_else(|| {
+                last.filter(|last| last.call == id)?
+                    .task
+                    .as_ref()?
+                    .queue
+                    .as_ref()
+            })
+            .or_else(|| call?.attribution().queue());
+        let credited_to = call
+            .filter(|_| agent.is_none())
+            .and_then(|call| call.agent.as_ref().or(call.attribution().agents().last()))
+            .cloned();
+        let fields = [
+            ("outcome", Value::from(name.as_str())),
+            ("agent", agent.as_ref().map(ToString::to_string).into()),
+            ("queue", queue.map(ToString::to_string).into()),
+        ];
+        self.event("call.outcome", id, fields);
+        self.outcome_opens(tenant, (id, agent.as_ref()), client, &name);
+        for key in &talked {
+            self.note_outcome(key, id, &name);
+        }
+        let note = note.map(|text| self.note_of_writer(agent.clone(), text));
+        let outcome = ChosenOutcome {
+            name,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+            credited_to,
+        };
+        self.write_about(id, SummaryEntry::Outcome(outcome));
+        if let Some(note) = note {
+            self.write_about(id, note);
+        }
+        Ok(())
+    }
+
+    /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
+    pub(crate) fn dial_outcome(
+        &mut self,
+        key: &TenantKey<AgentId>,
+        place: usize,
+    ) -> Result<(), Rejection> {
+        let (client, outcome) = self
+            .outcome_at(key, place)
+            .ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
+        let agent = self
+            .state
+            .agents
+            .get(key)
+            .ok_or_else(|| unknown_agent(key))?;
+        let call = match &agent.activity {
+            AgentActivity::Talking(call) => Some(*call),
+            AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
+                agent.workplace.last.as_ref().map(|last| last.call)
+            }
+        };
+        let call = call.ok_or_else(|| Rejection::NotFound(String::from("talk yet")))?;
+        self.choose_outcome(
+            &key.0,
+            (call, Some(key.1.clone())),
+            client.as_ref(),
+            (outcome, None),
+        )
+    }
+
+    /// The outcome at a 1-based position in the list for an agent's current or last call, with that call's client.
+    pub(crate) fn outcome_at(
+        &self,
+        key: &TenantKey<AgentId>,
+        place: usize,
+    ) -> Option<(Option<ClientName>, String)> {
+        let client = self
+            .state
+            .agents
+            .get(key)
+            .and_then(|agent| match &agent.activity {
+                AgentActivity::Talking(call) => self.served_client(self.state.calls.get(call)?),
+                AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {
+                    self.last_client(&key.0, agent.workplace.last.as_ref()?)
+                }
+            });
+        let is_after_campaign_call = self.state.agents.get(key).is_some_and(|agent| {
+            !matches!(agent.activity, AgentActivity::Talking(_))
+                && agent
+                    .workplace
+                    .last
+                    .as_ref()
+                    .is_some_and(|last| last.task.is_some())
+        });
+        let outcome = self
+            .site(&key.0)?
+            .outcomes_for(client.as_ref())
+            .map(String::as_str)
+            .chain((self.has_level(3) && is_after_campaign_call).then_some(MACHINE_OUTCOME))
+            .nth(place.checked_sub(1)?)?
+            .to_owned();
+        Some((client, outcome))
+    }
+
+    /// A note of the present writer about the talk of an agent, or about the whole call.
+    fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
+        SummaryEntry::Note(TalkNote {
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+            text,
+        })
+    }
+
+    /// Writes the note of an agent on a call. The notes of others stay.
+    pub(crate) fn write_note(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        text: String,
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
+        check_text("the note", &text, limits::NOTE_BYTES)?;
+        let live = self.state.calls.get(&id);
+        let (own, by) = (agent.as_ref(), self.writer_name(agent.as_ref()));
+        let mut goes_on = live.is_some_and(|call| call.summary.note_by(own, &by).is_some());
+        let note = self.note_of_writer(agent.clone(), text);
+        let key = agent.map(|agent| (tenant.clone(), agent));
+        let row = key.and_then(|key| self.state.agents.get_mut_quietly(&key));
+        let last = row.and_then(|row| row.workplace.last.as_mut());
+        if let Some(last) = last.filter(|last| last.call == id) {
+            goes_on |= std::mem::replace(&mut last.has_note, true);
+        }
+        // The trail has the beginning of a note, and not each of its words.
+        self.state.batch.is_continued = goes_on;
+        self.write_about(id, note);
+        Ok(())
+    }
+
+    /// Notes how the customer has answered the offer on the card.
+    pub(crate) fn record_offer_result(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        result: OfferResult,
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
+        let fields = [
+            ("result", Value::from(result.as_str())),
+            ("agent", agent.as_ref().map(ToString::to_string).into()),
+        ];
+        self.event("call.offer", id, fields);
+        let answer = OfferAnswer {
+            result,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+        };
+        self.write_about(id, SummaryEntry::Answer(answer));
+        Ok(())
+    }
+
+    /// Notes which way a talk took through a script of the site.
+    pub(crate) fn record_script_path(
+        &mut self,
+        tenant: &TenantId,
+        (id, agent): (CallId, Option<AgentId>),
+        client: Option<&ClientName>,
+        (guide, answers): (String, Vec<String>),
+    ) -> Result<(), Rejection> {
+        self.check_can_annotate(tenant, (id, agent.as_ref()))?;
+        self.check_script_path(tenant, client, &guide, &answers)?;
+        let live = self.state.calls.get(&id);
+        // The trail has the first answer, and not each further one.
+        self.state.batch.is_continued =
+            live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
+        let way = AgentScriptPath {
+            guide,
+            answers,
+            by: self.writer_name(agent.as_ref()),
+            agent,
+            at: self.state.meta.now,
+        };
+        self.write_about(id, SummaryEntry::Guide(way));
+        Ok(())
+    }
+
+    /// Checks that a client may use the script, and that the answers are a path through it.
+    pub(crate) fn check_script_path(
+        &self,
+        tenant: &TenantId,
+        client: Option<&ClientName>,
+        guide: &str,
+        answers: &[String],
+    ) -> Result<(), Rejection> {
+        if answers.len() > limits::GUIDE_ANSWERS {
+            let (given, most) = (answers.len(), limits::GUIDE_ANSWERS);
+            let why =
+                format!("{given} answers in a script, and {most} are kept: leave out the last");
+            return Err(Rejection::Conflict(why));
+        }
+        let spec = self
+            .site(tenant)
+            .filter(|site| site.can_use_script(client, guide));
+        let spec = spec.and_then(|site| site.workplace.guides.get(guide));
+        let spec =
+            spec.ok_or_else(|| Rejection::NotFound(format!("script \"{guide}\" in the site")))?;
+        if !spec.is_valid_path(answers) {
+            let why = format!("the script \"{guide}\" has no way with these answers");
+            return Err(Rejection::Conflict(why));
+        }
+        Ok(())
+    }
+
+    /// Writes something about a call: into its row, or into its record once that is written.
+    pub(super) fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
+        let is_live = self.state.calls.get(&id).is_some_and(|call| !call.recorded);
+        if !is_live {
+            self.state.batch.written_later.push((id, entry));
+            return;
+        }
+        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        call.summary.write(entry);
+    }
+
+    /// Brings the contact of a call in line with its record.
+    pub(crate) fn update_interaction(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
+        let Some(customer) = &record.customer else {
+            return;
+        };
+        let prefix = keys::contacts_at(&record.tenant, customer, record.started_at);
+        let page = rows.scan(Table::Interaction, &prefix, None, CONTACTS_AT_ONCE);
+        let read = |(key, row): (Vec<u8>, Vec<u8>)| Some((key, decode_row::<Interaction>(&row)?));
+        let mut contacts = page.into_iter().filter_map(read);
+        let own = contacts.find(|(_, contact)| contact.call == Some(record.call));
+        if let Some((key, mut contact)) = own {
+            contact.apply_summary(&record.summary);
+            self.writer(rows).put(Table::Interaction, &key, &contact);
+        }
+    }
+
+    /// Notes that an outcome was chosen, which may open a case.
+    fn outcome_opens(
+        &mut self,
+        tenant: &TenantId,
+        (call, agent): (CallId, Option<&AgentId>),
+        client: Option<&ClientName>,
+        outcome: &str,
+    ) {
+        let site = self.site(tenant);
+        let kind = site.and_then(|site| site.outcome_case(client, outcome));
+        if let Some(kind) = kind.cloned() {
+            let wanted = (tenant.clone(), call, agent.cloned(), kind);
+            self.state.batch.cases.wanted.push(wanted);
+        }
+    }
+
+    /// Notes that an agent may have left a talk. A draft about it is written at the end of the command.
+    pub(crate) fn mark_draft_pending(&mut self, key: &TenantKey<AgentId>) {
+        let agent = self.state.agents.get(key);
+        if agent.is_some_and(|agent| agent.workplace.draft.is_some()) {
+            self.state.batch.cases.drafts.insert(key.clone());
+        }
+    }
+}
+
+/// Refuses a text that is too long, or that has other control characters than new lines and tabs.
+pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Rejection> {
+    if text.len() > most {
+        let bytes = text.len();
+        let why = format!("{what} has {bytes} bytes, and {most} are kept: write it shorter");
+        return Err(Rejection::Conflict(why));
+    }
+    let is_odd = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
+    if text.chars().any(is_odd) {
+        return Err(Rejection::Conflict(format!(
+            "{what} has control characters"
+        )));
+    }
+    Ok(())
+}

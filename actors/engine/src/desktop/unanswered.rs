@@ -1,0 +1,64 @@
+//! Calls of agents that nobody has answered: the agent's screen says why, since a phone may be silent about it.
+//!
+//! Invariant: no number is kept here. The screen knows whom the agent has called.
+
+use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
+use strowger_model::desktop::session::UnansweredCall;
+use strowger_model::ids::{CallId, LegId};
+use strowger_state::State;
+
+use crate::Engine;
+
+impl Engine {
+    /// A call is about to end like this. If an agent has made it, and nobody has answered, the agent is told why.
+    pub(crate) fn report_unanswered_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let ending = call.ending.unwrap_or(ending);
+        let is_vain = match ending.0 {
+            // With this cause, somebody has ended the call by hand.
+            Disposition::Rejected => ending.1 != Cause::REMOVED,
+            Disposition::Busy | Disposition::NoAnswer | Disposition::Failed => true,
+            Disposition::Answered
+            | Disposition::Abandoned
+            | Disposition::Overflowed
+            | Disposition::CallbackTaken
+            | Disposition::SelfService
+            | Disposition::NodeLost => false,
+        };
+        // The customer of a callback is called for an agent who listens.
+        let calls = |leg: &&LegRow| match &leg.role {
+            LegRole::Caller => leg.is_live() && call.callback.is_none(),
+            LegRole::Agent(_) => leg.answered_at.is_some() && call.callback.is_some(),
+            LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        };
+        let has_begun = call.answered_at.is_some() || !call.transfers.is_empty();
+        let leg = call.legs.iter().find(calls).map(|leg| leg.id);
+        if let Some(leg) = leg.filter(|_| is_vain && !has_begun) {
+            self.report_unanswered_leg(id, leg, ending.1);
+        }
+    }
+
+    /// Nobody has answered the party at this leg. If it is an agent, the agent is told why.
+    pub(crate) fn report_unanswered_leg(&mut self, id: CallId, leg: LegId, cause: Cause) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let key = call.leg(leg).and_then(|leg| match &leg.role {
+            LegRole::Agent(agent) => Some((call.tenant.clone(), agent.clone())),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Trunk(..)
+            | LegRole::Supervisor(_) => self.agent_at(&State::station_of(call, &leg.role)?),
+        });
+        let at = self.state.meta.now;
+        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
+            agent.workplace.unanswered = Some(UnansweredCall {
+                call: id,
+                cause,
+                at,
+            });
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Work on a talk that is not finished: the case and the next call that an agent has begun to write.
+//!
+//! It stands in the agent's row, so it outlives the agent's screen and any node. The end of the talk writes it. If the
+//! agent leaves the talk without that, it is written then: no complaint is lost because a browser was closed.
+//!
+//! Invariant: an agent has a draft about one talk only, and none about a talk that is over and wrapped up.
+
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::crm::DataSubject;
+use strowger_model::crm::case::{Case, CaseChange, CaseEdit, NewCase, cases_of_call};
+use strowger_model::desktop::session::WrapUpDraft;
+use strowger_model::ids::{AgentId, CallId, TenantId, TenantKey};
+use strowger_model::outbound::task::NewTask;
+use strowger_model::ports::Rows;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use crate::Engine;
+use crate::desktop::wrap_up::next_call::link_to_call;
+
+impl Engine {
+    /// Keeps what an agent has begun to write about a talk. It is checked as if it were the end of the talk, so that the
+    /// agent learns of a mistake while there is time. The last words may come when the talk is over already: they are
+    /// written at once.
+    pub(crate) fn save_wrap_up_draft(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &TenantKey<AgentId>,
+        draft: WrapUpDraft,
+    ) -> Result<Reply, Rejection> {
+        let (tenant, agent) = key;
+        self.check_can_annotate(tenant, (draft.call, Some(agent)))?;
+        if let Some(change) = draft.case.clone() {
+            let change = link_to_call(change, &(draft.call, Some(agent.clone())));
+            self.plan_case(rows, tenant, change)?;
+        }
+        if let Some(wish) = draft.next.clone() {
+            self.plan_next_call(rows, tenant, (draft.call, wish))?;
+        }
+        let row = self.state.agents.get_mut_quietly(key);
+        let before = row.and_then(|row| row.workplace.draft.take());
+        // The trail has the beginning, and not each of the words.
+        let goes_on = before.as_ref().is_some_and(|one| one.call == draft.call);
+        self.state.batch.is_continued = goes_on;
+        if let Some(other) = before.filter(|_| !goes_on) {
+            self.write_draft(rows, key, *other);
+        }
+        if !self.works_on(key, draft.call) {
+            self.write_draft(rows, key, draft);
+        } else if let Some(row) = self.state.agents.get_mut_quietly(key) {
+            row.workplace.draft = Some(Box::new(draft)).filter(|draft| !draft.is_empty());
+        }
+        Ok(Reply::Done)
+    }
+
+    /// The end of a talk says itself what becomes of the case, or of the next call: the draft of it does not count any
+    /// more.
+    pub(super) fn supersede_draft(
+        &mut self,
+        tenant: &TenantId,
+        (call, agent): &(CallId, Option<AgentId>),
+        (has_case, has_next): (bool, bool),
+    ) {
+        let key = agent.clone().map(|agent| (tenant.clone(), agent));
+        let row = key.and_then(|key| self.state.agents.get_mut_quietly(&key));
+        let Some(row) = row else {
+            return;
+        };
+        let draft = &mut row.workplace.draft;
+        if let Some(own) = draft.as_mut().filter(|own| own.call == *call) {
+            own.case.take_if(|_| has_case);
+            own.next.take_if(|_| has_next);
+        }
+        draft.take_if(|own| own.is_empty());
+    }
+
+    /// Notes that everybody has left a call, whether or not the ends of its legs were told.
+    pub(crate) fn mark_call_drafts_pending(&mut self, call: &CallRow) {
+        for leg in &call.legs {
+            let agent = match &leg.role {
+                LegRole::Agent(agent) => Some((call.tenant.clone(), agent.clone())),
+                role => State::station_of(call, role).and_then(|station| self.agent_at(&station)),
+            };
+            if let Some(agent) = agent {
+                self.mark_draft_pending(&agent);
+            }
+        }
+    }
+
+    /// Writes the draft of an agent who has left the talk.
+    pub(crate) fn finish_draft(&mut self, rows: &mut dyn Rows, key: &TenantKey<AgentId>) {
+        let agent = self.state.agents.get(key);
+        let call = agent.and_then(|agent| Some(agent.workplace.draft.as_ref()?.call));
+        if call.is_none_or(|call| self.works_on(key, call)) {
+            return;
+        }
+        let row = self.state.agents.get_mut_quietly(key);
+        if let Some(draft) = row.and_then(|row| row.workplace.draft.take()) {
+            self.write_draft(rows, key, *draft);
+        }
+    }
+
+    /// Writes a draft. Nobody is there to correct it: what cannot be written any more is left out. A call that was
+    /// promised for a time that is over by now is due at once.
+    pub(crate) fn write_draft(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, agent): &TenantKey<AgentId>,
+        draft: WrapUpDraft,
+    ) {
+        // Its writer is the agent, also if time or a supervisor has ended wrap-up.
+        let author = self.state.batch.author.replace(agent.to_string());
+        let soon = self.state.meta.now.plus(1);
+        if let Some(change) = draft.case {
+            let change = link_to_call(change, &(draft.call, Some(agent.clone())));
+            let change = with_dates_from(self.deduplicate_case(rows, tenant, change), soon);
+            let planned = self.plan_case(rows, tenant, change.clone());
+            let planned = planned.or_else(|_| self.plan_case(rows, tenant, without_dates(change)));
+            if let Ok(mut planned) = planned {
+                planned.merge_note(self.call_started_at(rows, draft.call), Some(agent));
+                self.write_case(rows, planned, self.written_by());
+            }
+        }
+        let next = draft.next.map(|wish| NewTask {
+            due: wish.due.map(|due| due.max(soon)),
+            ..wish
+        });
+        if let Some(wish) = next
+            && let Ok(next) = self.plan_next_call(rows, tenant, (draft.call, wish))
+        {
+            self.write_next_call(rows, tenant, next);
+        }
+        self.state.batch.author = author;
+    }
+
+    /// The change that a new case is if it was opened from the same call before: by the outcome, from a draft, or by a
+    /// request whose answer was lost. Two cases of a kind are the same one if the subject of one begins like the other.
+    pub(super) fn deduplicate_case(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        change: CaseChange,
+    ) -> CaseChange {
+        let CaseChange::Open(new) = &change else {
+            return change;
+        };
+        let Some(call) = new.call else {
+            return change;
+        };
+        let since = self.call_started_at(rows, call);
+        let is_same = |case: &Case| {
+            let (old, subject) = (&case.content.subject, &new.subject);
+            // An older one may be that for which the agent has called.
+            let is_own = case.calls.first() == Some(&call) && case.opened_at >= since;
+            let begins = subject.starts_with(old.as_str()) || old.starts_with(subject.as_str());
+            is_own && case.is_open() && begins && case.content.kind == new.kind
+        };
+        let mut known = cases_of_call(rows, tenant, call).into_iter();
+        let known = known.find(is_same);
+        let Some(known) = known else {
+            return change;
+        };
+        let is_longer = new.subject.len() > known.content.subject.len();
+        CaseChange::Edit(CaseEdit {
+            case: known.id,
+            subject: is_longer.then(|| new.subject.clone()),
+            fields: new.fields.clone(),
+            owner: new.owner.clone(),
+            customer: new.customer.clone(),
+            due: new.due,
+            call_back: new.call_back,
+            note: new.note.clone(),
+            call: new.call,
+            ..CaseEdit::default()
+        })
+    }
+
+    /// When a call began: what was written since then may have been written in it.
+    pub(crate) fn call_started_at(&self, rows: &dyn Rows, id: CallId) -> TimeMs {
+        if let Some(call) = self.state.calls.get(&id) {
+            return call.started_at;
+        }
+        let mut new = self.state.batch.cdrs.iter();
+        let new = new.find(|cdr| cdr.call == id).map(|cdr| cdr.started_at);
+        let known = || read_cdr(rows, id).map(|cdr| cdr.started_at);
+        new.or_else(known).unwrap_or(self.state.meta.now)
+    }
+
+    /// True while an agent is in a call, or wraps it up.
+    fn works_on(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
+        let Some(agent) = self.state.agents.get(key) else {
+            return false;
+        };
+        let last = agent.workplace.last.as_ref();
+        let wraps_up = matches!(agent.activity, AgentActivity::WrapUp(_));
+        let call = self.state.calls.get(&id).filter(|call| !call.recorded);
+        (wraps_up && last.is_some_and(|last| last.call == id))
+            || call.is_some_and(|call| self.live_agent_leg(call, agent).is_some())
+    }
+
+    /// Forgets drafts about talks with somebody who is erased.
+    pub(crate) fn erase_drafts(&mut self, tenant: &TenantId, person: &DataSubject) {
+        let is_theirs = |agent: &AgentRow| {
+            let work = &agent.workplace;
+            let Some(draft) = &work.draft else {
+                return false;
+            };
+            let last = work.last.as_ref().filter(|last| last.call == draft.call);
+            let was_there = last.is_some_and(|last| {
+                self.site(tenant)
+                    .is_some_and(|site| person.matches_last_talk(site, last))
+            });
+            let call = self.state.calls.get(&draft.call);
+            was_there
+                || call.is_some_and(|call| {
+                    person.is_in_call(call) && person.covers_client(|| call.client.clone())
+                })
+        };
+        let agents = self.state.agents.iter();
+        let agents = agents.filter(|(key, agent)| key.0 == *tenant && is_theirs(agent));
+        let agents: Vec<TenantKey<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
+        for key in agents {
+            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+                agent.workplace.draft = None;
+            }
+        }
+    }
+}
+
+/// The same change with dates that are still to come: a call back is due at once, and an end that is over is left out.
+fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
+    let ahead = |due: &TimeMs| *due >= soon;
+    match change {
+        CaseChange::Open(new) => CaseChange::Open(NewCase {
+            due: new.due.filter(ahead),
+            call_back: new.call_back.map(|at| at.max(soon)),
+            ..new
+        }),
+        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
+            due: edit.due.filter(ahead),
+            // 0 says that there is no call to be made any more.
+            call_back: edit.call_back.map(|at| match at {
+                TimeMs(0) => at,
+                at => at.max(soon),
+            }),
+            ..edit
+        }),
+    }
+}
+
+/// The same change without dates: the case may have been closed meanwhile.
+fn without_dates(change: CaseChange) -> CaseChange {
+    match change {
+        CaseChange::Open(new) => CaseChange::Open(NewCase {
+            due: None,
+            call_back: None,
+            ..new
+        }),
+        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
+            due: None,
+            call_back: None,
+            ..edit
+        }),
+    }
+}

@@ -1,0 +1,134 @@
+//! The next call that an agent promises at the end of a talk. It becomes a task of a campaign.
+
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::command::Rejection;
+use strowger_model::crm::case::{CaseChange, CaseEdit, NewCase};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{AgentId, CallId, TaskId, TenantId};
+use strowger_model::limits;
+use strowger_model::outbound::task::{CallTask, NewTask, Task, read_task};
+use strowger_model::ports::Rows;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+use crate::desktop::outcomes::check_text;
+use crate::outbound::call_list::PlannedTask;
+
+/// The next call with a customer. Nothing refuses it any more.
+pub(crate) enum NextCall {
+    /// The task of the talk goes on.
+    Again {
+        task: TaskId,
+        at: TimeMs,
+        agent: Option<AgentId>,
+        /// The reason; empty if it stays as it was.
+        why: String,
+    },
+    /// There is a task of its own for it.
+    New(PlannedTask),
+}
+
+impl Engine {
+    /// Checks the next call with a customer, on which an agent has agreed in a call.
+    pub(crate) fn plan_next_call(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        (call, wish): (CallId, NewTask),
+    ) -> Result<NextCall, Rejection> {
+        let own = self.task_in(rows, call);
+        let Some(own) = own.filter(|own| own.campaign == wish.campaign) else {
+            // This one may have been removed since the call.
+            let customer = wish.customer.clone();
+            let customer = customer.filter(|id| read_customer(rows, tenant, id).is_some());
+            let planned = self.plan_task(rows, tenant, NewTask { customer, ..wish })?;
+            return Ok(NextCall::New(planned));
+        };
+        check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+        let at = wish.due.unwrap_or_default();
+        let task = self.validate_reschedule(rows, tenant, own.id, (at, wish.agent.as_ref()))?;
+        Ok(NextCall::Again {
+            task: task.id,
+            at,
+            agent: wish.agent,
+            why: wish.why,
+        })
+    }
+
+    pub(crate) fn write_next_call(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        next: NextCall,
+    ) {
+        match next {
+            NextCall::New(planned) => {
+                self.add_planned_task(rows, tenant, planned);
+            }
+            NextCall::Again {
+                task,
+                at,
+                agent,
+                why,
+            } => {
+                // The case of the talk may have changed it.
+                let Some(mut task) = read_task(rows, tenant, task) else {
+                    return;
+                };
+                if !why.is_empty() {
+                    task.why = why;
+                }
+                self.reschedule_task(rows, &task, (at, agent));
+            }
+        }
+    }
+
+    /// The task for which a call is or was made.
+    fn task_in(&self, rows: &dyn Rows, id: CallId) -> Option<CallTask> {
+        if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
+            return call.task.clone();
+        }
+        let mut new = self.state.batch.cdrs.iter();
+        match new.find(|cdr| cdr.call == id) {
+            Some(cdr) => cdr.task.clone(),
+            None => read_cdr(rows, id)?.task,
+        }
+    }
+
+    /// A customer has agreed on a time for the next call: in the talk that goes on, or in the last one.
+    pub(crate) fn reschedule_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: &Task,
+        (at, agent): (TimeMs, Option<AgentId>),
+    ) {
+        let mut task = before.clone();
+        task.agreed = Some(at);
+        task.agent = agent;
+        task.is_last = false;
+        if task.call().is_none() {
+            task.reschedule(at);
+            self.task_event("task.again", &task, None);
+        }
+        self.write_task(rows, Some(before), task.clone());
+        self.record_case_attempt(rows, &task);
+    }
+}
+
+/// A change of a case that names the talk in which it was made.
+pub(crate) fn link_to_call(
+    change: CaseChange,
+    (call, agent): &(CallId, Option<AgentId>),
+) -> CaseChange {
+    match change {
+        CaseChange::Open(new) => CaseChange::Open(NewCase {
+            call: Some(*call),
+            agent: agent.clone(),
+            ..new
+        }),
+        CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
+            call: Some(*call),
+            ..edit
+        }),
+    }
+}

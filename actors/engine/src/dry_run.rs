@@ -1,0 +1,86 @@
+//! Runs `apply` for a rehearsal: the same decisions, without encoding, hashing or storing their results.
+//!
+//! There is no history, so rules find no customers, CDRs or earlier contacts.
+
+use std::collections::BTreeMap;
+
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::command::{Command, Reply};
+use strowger_model::ids::{CallId, TenantKey};
+use strowger_model::ports::{EntryMeta, Row, Rows, RowsRead, Table};
+use strowger_model::statistics::tally::{StatsCounters, Subject};
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+
+/// What one command did.
+#[derive(Debug)]
+pub struct DryRun {
+    /// Its reply.
+    pub reply: Reply,
+    /// The calls that changed or ended.
+    pub calls: Vec<CallId>,
+    /// The CDRs of those that ended.
+    pub cdrs: Vec<CdrRow>,
+    /// What it added to the statistics, by subject and quarter of an hour.
+    pub intervals: BTreeMap<(TenantKey<Subject>, TimeMs), StatsCounters>,
+}
+
+impl Engine {
+    /// Applies a command to a state that is not replicated.
+    pub fn dry_run(&mut self, now: TimeMs, command: Command) -> DryRun {
+        self.dry_run_on(&mut NoRows, now, command)
+    }
+
+    /// The same with the rows that rules write themselves, such as campaign tasks.
+    pub fn dry_run_on(&mut self, rows: &mut dyn Rows, now: TimeMs, command: Command) -> DryRun {
+        let meta = EntryMeta {
+            index: self.state.meta.index + 1,
+            stamp_ms: now.0,
+        };
+        self.state.batch.is_dry_run = true;
+        self.begin_entry(rows, meta);
+        let reply = self.apply(rows, command);
+        let done = DryRun {
+            reply,
+            calls: self.state.calls.changed().copied().collect(),
+            cdrs: std::mem::take(&mut self.state.batch.cdrs),
+            intervals: std::mem::take(&mut self.state.intervals.tallies),
+        };
+        self.state.batch = Default::default();
+        for table in self.tables() {
+            table.forget_changes();
+        }
+        // Only supervisors act on this list, and every call would scan it.
+        if !self.state.unreached.is_empty() {
+            self.state.unreached = Default::default();
+        }
+        while self
+            .state
+            .deadlines
+            .first()
+            .is_some_and(|(_, deadline)| self.is_stale_deadline(deadline))
+        {
+            self.state.deadlines.pop_first();
+        }
+        done
+    }
+}
+
+struct NoRows;
+
+impl RowsRead for NoRows {
+    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+        Vec::new()
+    }
+}
+
+impl Rows for NoRows {
+    fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
+
+    fn delete(&mut self, _: Table, _: &[u8]) {}
+}

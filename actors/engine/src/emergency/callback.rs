@@ -1,0 +1,78 @@
+//! An extension has called an emergency service. The service may call back, for an hour: then the phones of the
+//! extension ring whatever it has set, and no mailbox takes the call. [`emergency`](crate::emergency::preemption) dials these
+//! calls.
+
+use strowger_model::call::Emergency;
+use strowger_model::call::stage::Stage;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, TenantKey};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::security::usage::UsageRow;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+
+impl Engine {
+    /// A call to an emergency service begins.
+    pub(crate) fn begin_emergency(&mut self, id: CallId, number: String) {
+        let until = self.state.meta.now.plus(limits::EMERGENCY_RING_MS);
+        let fields = [("service", Value::from(number.as_str()))];
+        self.event("call.emergency", id, fields);
+        if let Some(key) = self.extension_of_caller(id) {
+            self.open_emergency_window(&key);
+        }
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::ringing(until);
+            call.emergency = Some(Emergency {
+                number,
+                cleared_at: None,
+                again_at: TimeMs::default(),
+            });
+        }
+        self.state.emergencies.insert(id);
+        self.state.undialled.insert(id);
+        self.state.set_deadline(until, Deadline::Call(id));
+        if let Some(key) = self.extension_of_caller(id) {
+            self.check_emergency_usage(&key);
+        }
+    }
+
+    /// The extension from which a call comes.
+    fn extension_of_caller(&self, id: CallId) -> Option<TenantKey<Extension>> {
+        let call = self.state.calls.get(&id)?;
+        Some((call.tenant.clone(), call.from.extension.clone()?))
+    }
+
+    /// The emergency service may call back: the phones of the caller ring then, whatever was set.
+    pub(crate) fn open_emergency_window(&mut self, key: &TenantKey<Extension>) {
+        if let Some(mut row) = self.state.forwarding.get(key).cloned() {
+            (row.do_not_disturb, row.always, row.busy) = (false, None, None);
+            self.store_forwarding(row);
+        }
+        let now = self.state.meta.now;
+        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
+        self.state
+            .usage
+            .get_or_insert_with(key, new)
+            .begin_emergency(now);
+    }
+
+    /// A call of this extension to an emergency service ends.
+    pub(crate) fn emergency_call_ended(&mut self, key: TenantKey<Extension>) {
+        let now = self.state.meta.now;
+        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
+        self.state.usage.get_or_insert_with(&key, new).emergency_at = Some(now);
+    }
+
+    /// True for a call that may be that of the service: one from outside.
+    pub(crate) fn may_be_emergency_callback(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
+        let party = self
+            .state
+            .calls
+            .get(&id)
+            .map(|call| self.served_party(call));
+        let is_outside = party.is_some_and(|party| party.trunk.is_some());
+        is_outside && self.awaits_emergency_callback(key)
+    }
+}

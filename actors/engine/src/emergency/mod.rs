@@ -1,0 +1,5 @@
+//! Emergency calls: the rules that `apply` runs.
+
+mod callback;
+mod preemption;
+mod survivability;

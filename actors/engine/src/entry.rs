@@ -1,0 +1,156 @@
+//! The first and the last of an entry: the state is read at start, with all that is derived from its rows, and the
+//! rows that an entry has touched are written at its end.
+
+use strowger_model::acd::callback::CallbackIndex;
+use strowger_model::cluster::meta::{META_KEY, MetaRow};
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ids::CallId;
+use strowger_model::keys::secret_key;
+use strowger_model::operations::event::event_key;
+use strowger_model::ports::{Rows, RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_state::Wake;
+use strowger_state::store::{Writer, timer_of};
+
+use crate::crm::segmentation::write_counts;
+use strowger_state::State;
+
+use crate::Engine;
+
+/// Key of the comparison of hashes.
+const COMPARE_KEY: &[u8] = b"compare";
+
+impl Engine {
+    /// Writes what the entry touched and returns the wake-ups.
+    pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
+        let old = if self.state.batch.prune {
+            let has_backlog =
+                self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
+            let old = self.find_expired(rows, has_backlog);
+            self.preserve_jobs(rows, &old);
+            old
+        } else {
+            Vec::new()
+        };
+        let batch = std::mem::take(&mut self.state.batch);
+        let (mut hasher, mut wakes) = (batch.written, batch.wakes);
+        hasher.update(&self.state.meta.hash);
+        let mut writer = Writer {
+            rows,
+            hasher: &mut hasher,
+            wakes: &mut wakes,
+            erases: batch.erases,
+        };
+        if batch.compare {
+            writer.put(Table::Meta, COMPARE_KEY, &self.state.compare);
+        }
+        for table in self.tables() {
+            table.write_changes(&mut writer);
+        }
+        for (key, secret) in batch.secrets {
+            let key = secret_key(&key.0, &key.1);
+            match secret {
+                Some(secret) => writer.put_bytes(Table::Secret, &key, secret),
+                None => writer.delete(Table::Secret, &key),
+            }
+        }
+        for cdr in &batch.cdrs {
+            writer.put(Table::Cdr, &cdr.id.0.to_be_bytes(), cdr);
+            let target = cdr.id.0.to_be_bytes().to_vec();
+            writer.put_bytes(Table::CdrByCall, &cdr.call.0.to_be_bytes(), target);
+        }
+        for recording in &batch.recordings {
+            writer.put_recording(&recording);
+            self.queue_transcript(&mut writer, recording);
+        }
+        for span in &batch.agent_spans {
+            writer.put(Table::AgentSpan, &span.id.to_be_bytes(), span);
+        }
+        for row in &batch.training {
+            writer.put(Table::Training, &row.call.0.to_be_bytes(), row);
+        }
+        for recording in batch.unrecorded {
+            writer.delete(Table::Recording, &recording.0.to_be_bytes());
+        }
+        for (key, entry) in &batch.audits {
+            writer.put(Table::Audit, &key.to_be_bytes(), entry);
+        }
+        for explanation in &batch.explanations {
+            writer.put(Table::Explanation, &explanation.key(), explanation);
+        }
+        for (due, deadline, stands) in &batch.deadlines {
+            let mut key = due.0.to_be_bytes().to_vec();
+            key.extend(encode_row(deadline));
+            if *stands {
+                writer.put_bytes(Table::Timer, &key, Vec::new());
+            } else {
+                writer.delete(Table::Timer, &key);
+            }
+        }
+        for (n, event) in (0u32..).zip(&batch.events) {
+            writer.put(Table::Event, &event_key(self.state.meta.index, n), event);
+        }
+        write_counts(batch.touched, &mut writer);
+        for (table, key) in old {
+            writer.delete(table, &key);
+        }
+        self.state
+            .meta
+            .hash
+            .copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        rows.put(Table::Meta, META_KEY, encode_row(&self.state.meta));
+        wakes
+    }
+
+    /// Reads the state from `rows`.
+    pub(crate) fn load(rows: &dyn RowsRead) -> Self {
+        let mut state = State::default();
+        if let Some(meta) = rows.get(Table::Meta, META_KEY) {
+            // If not even this row can be read, a newer program wrote it.
+            state.meta = decode_row(&meta).unwrap_or(MetaRow {
+                feature_level: u32::MAX,
+                ..MetaRow::default()
+            });
+        }
+        if let Some(row) = rows.get(Table::Meta, COMPARE_KEY) {
+            state.compare = decode_row(&row).unwrap_or_default();
+        }
+        for table in state.tables() {
+            table.load(rows);
+        }
+        let timers = scan_all(rows, Table::Timer, Vec::new(), None);
+        state
+            .deadlines
+            .extend(timers.filter_map(|(key, _)| timer_of(&key)));
+        let mut engine = Self { state };
+        engine.derive();
+        engine
+    }
+
+    /// Rebuilds what is derived from rows.
+    fn derive(&mut self) {
+        let indexes = self.indexes();
+        (self.state.moved, self.state.joined) = (indexes.moved, indexes.joined);
+        (self.state.emergencies, self.state.undialled) = (indexes.emergencies, indexes.undialled);
+        (self.state.waiting, self.state.lines) = (indexes.waiting, indexes.lines);
+        (self.state.occupied, self.state.stations) = (indexes.occupied, indexes.stations);
+        let calls: Vec<CallId> = self.state.calls.keys().copied().collect();
+        for call in calls {
+            self.track_outbound_call(call);
+        }
+        self.index_channels();
+        self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());
+        self.index_hours();
+        self.state.watched = self.build_watcher_index();
+        self.state.dispatch = self.derived_dispatch();
+        self.state.conversation_index = self.derived_conversation_index();
+    }
+
+    /// Rebuilds the indexes that contain instants.
+    pub(crate) fn reindex_times(&mut self) {
+        self.state.lines = self.indexes().lines;
+        self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());
+        self.state.dispatch = self.derived_dispatch();
+        self.state.conversation_index = self.derived_conversation_index();
+    }
+}

@@ -1,0 +1,4 @@
+//! Rules of fax lines.
+
+mod dispatch;
+mod stages;

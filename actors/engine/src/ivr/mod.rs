@@ -1,0 +1,4 @@
+//! IVR: the rules that `apply` runs.
+
+mod lookups;
+pub(crate) mod stages;

@@ -1,0 +1,257 @@
+//! Somebody types secret digits in the middle of a talk, such as the number of a card. The other party has asked for
+//! them, by a code or at a screen, and hears nothing of it.
+//!
+//! The one who types hears the question, and the other one music. Then a tone tells the other one whether the digits
+//! were right, and both talk on. Nothing is recorded meanwhile, because nobody talks.
+//!
+//! Invariants: the digits are never committed; the row has the question, so that another node puts it again if this
+//! one dies; if one of the two hangs up, the call ends as any talk does.
+
+use strowger_model::call::stage::{Bridged, SecureDtmf, Stage};
+use strowger_model::call::{CallRow, Cause, Disposition, LegRow};
+use strowger_model::command::Rejection;
+use strowger_model::deadline::Deadline;
+use strowger_model::desktop::notes::{SecureDtmfCapture, SecureDtmfOutcome};
+use strowger_model::ids::{AgentId, CallId, LegId, TenantId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+use crate::call::stages::StageHandler;
+
+impl StageHandler for SecureDtmf {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        let row = engine.state.calls.get(&call);
+        if row.is_some_and(|row| self.is_party(row, leg.id)) {
+            engine.end_secure_dtmf(call);
+            engine.bridged_leg_ended(call, leg);
+        }
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        if self.outcome.is_some() && self.until <= engine.state.meta.now {
+            engine.end_secure_dtmf(call);
+        }
+    }
+
+    fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
+        if self.outcome.is_some() {
+            engine.end_secure_dtmf(call);
+        }
+    }
+}
+
+impl Engine {
+    /// A phone has dialled a code in a talk. If it belongs to secret digits, the other party is asked for them, or
+    /// the question is taken back.
+    pub(crate) fn handle_secure_dtmf_code(&mut self, id: CallId, leg: LegId, code: &str) {
+        let call = self.state.calls.get(&id);
+        if call.is_some_and(|call| call.secure_dtmf_requester() == Some(leg)) {
+            return self.end_secure_dtmf(id);
+        }
+        let site = call.and_then(|call| self.site(&call.tenant));
+        let mut secrets = site.into_iter().flat_map(|site| &site.workplace.secrets);
+        let meant = secrets.find(|(_, spec)| !code.is_empty() && spec.code == code);
+        if let Some(name) = meant.map(|(name, _)| name.clone()) {
+            self.ask_for_secret(id, leg, name);
+        }
+    }
+
+    /// An agent asks for secret digits by command; without one, the called party does rather than the caller.
+    /// Without a name, the only ones of the site are meant.
+    pub(crate) fn secure_dtmf_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        (name, agent): (Option<String>, Option<&AgentId>),
+    ) -> Result<(), Rejection> {
+        let (call, row) = self.call_and_agent(tenant, id, agent)?;
+        let is_meant = |leg: &&LegRow| {
+            let is_own = row.is_none_or(|row| self.is_agent_leg(call, leg, row));
+            is_own && self.can_request_secure_dtmf(call, leg.id)
+        };
+        let asks = call
+            .connected_legs()
+            .filter(is_meant)
+            .last()
+            .map(|leg| leg.id);
+        let site = self.site(tenant);
+        let known: Vec<&String> = site.map_or_else(Vec::new, |site| {
+            let names = site.workplace.secrets.keys();
+            names.collect()
+        });
+        let name = match (name, known.as_slice()) {
+            (Some(name), _) if known.contains(&&name) => name,
+            (Some(name), _) => return Err(Rejection::NotFound(format!("secret {name}"))),
+            (None, [only]) => (*only).clone(),
+            (None, []) => {
+                let what = "the site asks for no secret digits; add [[secret]]";
+                return Err(Rejection::Conflict(what.to_owned()));
+            }
+            (None, several) => {
+                let names: Vec<&str> = several.iter().map(|name| name.as_str()).collect();
+                let what = format!("say which secret digits: {}", names.join(", "));
+                return Err(Rejection::Conflict(what));
+            }
+        };
+        let asks = asks.ok_or_else(|| {
+            Rejection::Conflict(format!(
+                "nobody talks in {id} who can ask for secret digits"
+            ))
+        })?;
+        self.ask_for_secret(id, asks, name);
+        Ok(())
+    }
+
+    fn ask_for_secret(&mut self, id: CallId, leg: LegId, name: String) {
+        let call = self.state.calls.get(&id);
+        let call = call.filter(|call| self.can_request_secure_dtmf(call, leg));
+        let asked = call.and_then(|call| {
+            let spec = self.secret_spec(call, &name)?;
+            let types = call.peers(leg).next()?.id;
+            // If there is never a result, the record says at least that somebody has asked.
+            let entry = self.secret_entry(
+                call,
+                (Some(leg), name.as_str()),
+                SecureDtmfOutcome::Unfinished,
+            );
+            Some((types, spec.sound, spec.wait_ms, entry))
+        });
+        let Some((types, sound, wait_ms, entry)) = asked else {
+            return;
+        };
+        self.cancel_conference_invites(id);
+        self.release_command_hold(id, leg);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Bridged(Bridged { far }) = call.stage else {
+            return;
+        };
+        call.prompts = call.prompts.saturating_add(1);
+        call.stage = Stage::SecureDtmf(SecureDtmf {
+            far,
+            types,
+            secret: name.clone(),
+            sound,
+            wait_ms,
+            failed: 0,
+            outcome: None,
+            until: TimeMs::default(),
+        });
+        call.summary.record_secure_dtmf(entry);
+        self.event("call.secret_asked", id, [("secret", Value::from(name))]);
+    }
+
+    /// A party has typed secret digits, or nothing. False if none was asked for them.
+    pub(crate) fn handle_secure_dtmf_input(
+        &mut self,
+        id: CallId,
+        (leg, prompt): (LegId, u32),
+        answer: &MenuAnswer,
+    ) -> bool {
+        let call = self.state.calls.get(&id);
+        let Some((call, confiding)) = call.and_then(|call| Some((call, call.confiding()?))) else {
+            return false;
+        };
+        let is_present = confiding.types == leg && call.prompts == prompt;
+        if !is_present || confiding.outcome.is_some() {
+            return true;
+        }
+        let outcome = match answer {
+            MenuAnswer::Code { is_right: true } | MenuAnswer::Found(_) => SecureDtmfOutcome::Valid,
+            MenuAnswer::Unchecked => SecureDtmfOutcome::Unchecked,
+            MenuAnswer::Silence => SecureDtmfOutcome::Missing,
+            MenuAnswer::Code { is_right: false }
+            | MenuAnswer::Key(_)
+            | MenuAnswer::Digits(_)
+            | MenuAnswer::Unknown => SecureDtmfOutcome::Invalid,
+        };
+        // Nobody can say more about unchecked digits if they are typed again.
+        let is_asked_again = matches!(
+            outcome,
+            SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid
+        );
+        let spec = self.secret_spec(call, &confiding.secret);
+        let tries = spec.map_or(0, |spec| spec.tries);
+        let failed = confiding.failed + 1;
+        if is_asked_again && failed < tries {
+            if let Some(call) = self.state.calls.get_mut(&id)
+                && let Stage::SecureDtmf(confiding) = &mut call.stage
+            {
+                confiding.failed = failed;
+                call.prompts = call.prompts.saturating_add(1);
+            }
+            return true;
+        }
+        self.secret_known(id, outcome);
+        true
+    }
+
+    /// A question for secret digits as the record of the call has it. The far end of the leg `asks` has put it.
+    fn secret_entry(
+        &self,
+        call: &CallRow,
+        (asks, name): (Option<LegId>, &str),
+        outcome: SecureDtmfOutcome,
+    ) -> SecureDtmfCapture {
+        let title = self
+            .secret_spec(call, name)
+            .map(|spec| spec.title.as_str())
+            .filter(|title| !title.is_empty());
+        let asks = asks.and_then(|leg| call.leg(leg));
+        SecureDtmfCapture {
+            secret: title.unwrap_or(name).to_owned(),
+            outcome,
+            agent: asks.and_then(|leg| self.agent_of_leg(call, leg)),
+            at: self.state.meta.now,
+        }
+    }
+
+    /// It is known whether secret digits were right. The party that has asked for them is told by a tone.
+    fn secret_known(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
+        let until = self.state.meta.now.plus(limits::SECRET_TOLD_MS);
+        let entry = self.state.calls.get(&id).and_then(|call| {
+            let asked = (
+                call.secure_dtmf_requester(),
+                call.confiding()?.secret.as_str(),
+            );
+            Some(self.secret_entry(call, asked, outcome))
+        });
+        let Some((call, entry)) = self.state.calls.get_mut(&id).zip(entry) else {
+            return;
+        };
+        let Stage::SecureDtmf(confiding) = &mut call.stage else {
+            return;
+        };
+        (confiding.outcome, confiding.until) = (Some(outcome), until);
+        let agent = entry.agent.as_ref().map(ToString::to_string);
+        let fields = [
+            ("secret", Value::from(confiding.secret.as_str())),
+            ("outcome", outcome.as_str().into()),
+            ("agent", agent.into()),
+        ];
+        call.summary.record_secure_dtmf(entry);
+        self.state.set_deadline(until, Deadline::Call(id));
+        self.event("call.secret_given", id, fields);
+    }
+
+    /// The two hear each other again: secret digits were typed, or nobody waits for them any more.
+    pub(crate) fn end_secure_dtmf(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        if let Some(call) = self.state.calls.get_mut(&id)
+            && let Stage::SecureDtmf(confiding) = &call.stage
+        {
+            call.stage = Stage::bridged(confiding.far);
+            // A phone may have begun to hold meanwhile.
+            call.update_hold_time(now);
+            self.arm_hold_timeout(id);
+        }
+    }
+}

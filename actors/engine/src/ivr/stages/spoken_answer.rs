@@ -1,0 +1,249 @@
+//! A caller says something at the step `record` of a flow.
+//!
+//! Invariants: the recording has a row from its first moment on, so that another node goes on with it; all
+//! recordings of this kind take a bounded time together, and callers who have proved nothing get a part of
+//! that; a mailbox gets the message once the caller has left the step, and not before.
+
+use strowger_model::call::stage::{SpokenAnswer, Stage, VoiceCapture};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, HoursName, RecordingId};
+use strowger_model::ivr::flow::record::{RecordPhase, RecordResult};
+use strowger_model::ivr::flow::{IvrAction, ScriptRun};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::site::{RecordStep, RecordingOwner};
+use strowger_model::voicemail::mailbox::{CallerRecording, GreetingKind, VoicemailRow};
+
+use crate::Engine;
+
+impl Engine {
+    /// The caller has gone on in a flow: begins or ends the recording of a step, if that is due. Returns
+    /// how the caller goes on, which is another way if there is nothing to record.
+    pub(crate) fn sync_record_step(
+        &mut self,
+        id: CallId,
+        mut run: ScriptRun,
+        next: IvrAction,
+    ) -> (ScriptRun, IvrAction, Option<SpokenAnswer>) {
+        let before = self.take_spoken_answer(id);
+        let stays = matches!(next, IvrAction::Hears | IvrAction::Speaks);
+        let take = if stays { run.take } else { RecordPhase::Asked };
+        let taken = match (take, before) {
+            (RecordPhase::Asked, before) => {
+                if let Some(spoken) = before {
+                    self.keep_words(id, spoken);
+                }
+                return (run, next, None);
+            }
+            // Another key than # was pressed.
+            (RecordPhase::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
+                return (run, next, Some(spoken));
+            }
+            (RecordPhase::Speaks, before) => {
+                if let Some(spoken) = before {
+                    self.discard_spoken_answer(&spoken);
+                    run.values.remove(&spoken.into);
+                }
+                match self.begin_words(id, &run) {
+                    Some(spoken) => return (run, next, Some(spoken)),
+                    None => RecordResult::NoRoom,
+                }
+            }
+            (RecordPhase::Saves, before) => {
+                match before.and_then(|spoken| self.finish_words(id, spoken)) {
+                    Some(spoken) => return (run, next, Some(spoken)),
+                    None => RecordResult::Nothing,
+                }
+            }
+            (RecordPhase::Chooses | RecordPhase::Hears, before) => return (run, next, before),
+        };
+        let next = self.finish_record_step(id, &mut run, taken);
+        (run, next, None)
+    }
+
+    /// The next thing for a caller whose words have come to their end.
+    pub(crate) fn finish_record_step(
+        &self,
+        id: CallId,
+        run: &mut ScriptRun,
+        taken: RecordResult,
+    ) -> IvrAction {
+        let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
+        let found = tenant.and_then(|tenant| Some((self.site(&tenant)?, tenant)));
+        let Some((site, tenant)) = found else {
+            return IvrAction::Gone;
+        };
+        let is_open = |hours: &HoursName| self.is_open(&tenant, hours);
+        if run.canaries.is_empty() {
+            run.canaries = self.canary_choices(id);
+        }
+        run.finish_recording(site, &is_open, taken).next
+    }
+
+    /// Takes the words of a caller out of the row.
+    pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<SpokenAnswer> {
+        self.state.calls.get(&id)?.ivr()?.spoken.as_ref()?;
+        match &mut self.state.calls.get_mut(&id)?.stage {
+            Stage::Ivr(guided) => guided.spoken.take(),
+            _ => None,
+        }
+    }
+
+    /// True while there is room for what the caller is about to say.
+    fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
+        let call = self.state.calls.get(&id);
+        let is_proven = call.is_some_and(|call| self.served_party(call).is_authenticated());
+        let percent = if is_proven {
+            100
+        } else {
+            limits::MESSAGES_OF_STRANGERS_PERCENT
+        };
+        let has_room = self.state.meta.spoken_ms.saturating_mul(100) / limits::SPOKEN_MS < percent;
+        has_room
+            && self.can_store_audio()
+            && match &step.owner {
+                Some(RecordingOwner::Mailbox(mailbox)) => self.accepts_voicemail_from(id, mailbox),
+                Some(RecordingOwner::Queue(_)) | None => true,
+            }
+    }
+
+    /// The caller speaks from now on. `None` if there is no room for that.
+    fn begin_words(&mut self, id: CallId, run: &ScriptRun) -> Option<SpokenAnswer> {
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        let site = self.site(&tenant).cloned()?;
+        let step = run.record_step(&site)?;
+        if !self.takes_words_of(id, step) {
+            return None;
+        }
+        let (now, recording) = (self.state.meta.now, RecordingId(self.mint_id()));
+        let until = now.plus(step.longest_ms);
+        let spoken = SpokenAnswer {
+            into: step.into.clone(),
+            owner: step.owner.clone(),
+            speaking: VoiceCapture {
+                spoken: CallerRecording {
+                    recording,
+                    since: now,
+                },
+                is_done: false,
+                until,
+            },
+            silence_ms: step.wait_ms,
+            room_ms: step.longest_ms,
+        };
+        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_add(spoken.room_ms);
+        let row = spoken.row(self.state.calls.get(&id)?, None);
+        self.state.batch.recordings.push(row);
+        self.state.set_deadline(until, Deadline::Call(id));
+        Some(spoken)
+    }
+
+    /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
+    /// be kept.
+    fn finish_words(&mut self, id: CallId, spoken: SpokenAnswer) -> Option<SpokenAnswer> {
+        if spoken.speaking.is_done {
+            return Some(spoken);
+        }
+        let now = self.state.meta.now;
+        let lasts_ms = now.since(spoken.speaking.spoken.since);
+        if lasts_ms < limits::SPOKEN_MS_MIN {
+            self.discard_spoken_answer(&spoken);
+            return None;
+        }
+        self.release_flow_recording_quota(spoken.room_ms);
+        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_add(lasts_ms);
+        let until = now.plus(limits::MESSAGE_SAVED_MS);
+        self.state.set_deadline(until, Deadline::Call(id));
+        let spoken = SpokenAnswer {
+            speaking: VoiceCapture {
+                is_done: true,
+                until,
+                ..spoken.speaking
+            },
+            room_ms: lasts_ms,
+            ..spoken
+        };
+        let row = spoken.row(self.state.calls.get(&id)?, Some(now));
+        self.state.batch.recordings.push(row);
+        Some(spoken)
+    }
+
+    pub(crate) fn discard_spoken_answer(&mut self, spoken: &SpokenAnswer) {
+        self.state.batch.unrecorded.push(spoken.recording());
+        self.release_flow_recording_quota(spoken.room_ms);
+    }
+
+    /// The call ends while the caller is at a step that records. The words are kept as far as they were
+    /// spoken.
+    pub(crate) fn stop_spoken_answer(&mut self, id: CallId) {
+        if let Some(spoken) = self.take_spoken_answer(id) {
+            self.keep_words(id, spoken);
+        }
+    }
+
+    /// The caller has left the step: the record of the call names the recording, and a mailbox gets its
+    /// message. If that is full by now, the recording stays with the call alone.
+    fn keep_words(&mut self, id: CallId, spoken: SpokenAnswer) {
+        // A recording that the caller has finished was screened by its step.
+        let is_unscreened = !spoken.speaking.is_done && self.has_level(3);
+        let Some(spoken) = self.finish_words(id, spoken) else {
+            return;
+        };
+        let recording = spoken.recording();
+        let survey = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.survey.as_mut());
+        if let Some(survey) = survey.filter(|survey| !survey.is_over) {
+            let answers = &mut survey.answers;
+            answers.insert(spoken.into.clone(), recording.to_string());
+        }
+        self.store_spoken_response(id, &spoken.into, recording.to_string());
+        self.record_menu_choice(id, recording.to_string());
+        let (Some(RecordingOwner::Mailbox(mailbox)), Some(call)) =
+            (&spoken.owner, self.state.calls.get(&id))
+        else {
+            return;
+        };
+        let since = spoken.speaking.spoken.since;
+        let message = VoicemailRow {
+            id: recording,
+            tenant: call.tenant.clone(),
+            mailbox: mailbox.clone(),
+            from: self.served_party(call),
+            to: call.to.clone(),
+            customer: call.customer.clone(),
+            call: id,
+            left_at: since,
+            ended_at: Some(since.plus(spoken.room_ms)),
+            heard_at: None,
+            is_greeting: false,
+            is_to_mail: false,
+            is_lost: false,
+            removal: None,
+            greeting: GreetingKind::default(),
+            is_kept: false,
+            is_unscreened,
+        };
+        if self.store_voicemail(message) {
+            self.release_flow_recording_quota(spoken.room_ms);
+        }
+    }
+
+    /// Notes the keys that a caller has chosen, or what was spoken, for the record and as an event.
+    pub(crate) fn record_menu_choice(&mut self, id: CallId, keys: String) {
+        let call = self.state.calls.get_mut(&id);
+        let Some(last) = call.and_then(|call| call.menus.last_mut()) else {
+            return;
+        };
+        let fields = [
+            ("menu", Value::from(last.script.to_string())),
+            ("keys", keys.as_str().into()),
+        ];
+        if last.keys.len() < limits::ANSWERS_PER_MENU {
+            last.keys.push(keys);
+        }
+        self.event("call.menu_answered", id, fields);
+    }
+}

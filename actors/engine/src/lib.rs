@@ -1,0 +1,81 @@
+//! The rules of the replicated state machine, where every decision is made. [`ExchangeMachine`] applies log entries, and each
+//! domain's folder has its rules and its call `stages`.
+//!
+//! Nothing here touches a socket, a clock, a file or a random source. Time and identity come with each log entry,
+//! so the same log gives the same state on every node, in a test and in the simulator.
+
+mod acd;
+mod breaker;
+mod call;
+mod clients;
+mod cluster;
+mod conversation;
+mod crm;
+mod demo;
+mod desktop;
+mod dry_run;
+mod emergency;
+mod entry;
+#[cfg(debug_assertions)]
+pub mod failpoint;
+mod fax;
+mod isolation;
+mod ivr;
+mod machine;
+mod operations;
+mod outbound;
+mod pbx;
+mod quality;
+mod recording;
+mod security;
+mod statistics;
+mod targets;
+mod training;
+mod transcript;
+mod trunk;
+mod voicemail;
+
+use std::ops::{Deref, DerefMut};
+
+use ref_cast::RefCast;
+use strowger_model::command::{LeadBatch, LeadsImported, Rejection};
+use strowger_model::ids::TenantId;
+use strowger_model::ports::Rows;
+use strowger_state::State;
+
+pub use self::machine::ExchangeMachine;
+
+/// The state with the rules that change it. Rust allows no `impl State` in this crate, so the rules are methods of
+/// this wrapper, which dereferences to the state for its queries.
+#[derive(Debug, Default, RefCast)]
+#[repr(transparent)]
+pub struct Engine {
+    state: State,
+}
+
+impl Deref for Engine {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl DerefMut for Engine {
+    fn deref_mut(&mut self) -> &mut State {
+        &mut self.state
+    }
+}
+
+/// Imports a batch of leads outside the log, for a [preview](strowger_state::lead_preview).
+///
+/// # Errors
+/// Those of the import command.
+pub fn import_leads(
+    state: &mut State,
+    rows: &mut dyn Rows,
+    tenant: &TenantId,
+    batch: LeadBatch,
+) -> Result<LeadsImported, Rejection> {
+    Engine::ref_cast_mut(state).import_leads(rows, tenant, batch)
+}

@@ -1,0 +1,12 @@
+//! Operations: the rules that `apply` runs.
+
+mod alarms;
+mod dead_letters;
+mod idempotency;
+mod job_rows;
+mod job_sweep;
+pub(crate) mod jobs;
+mod progress;
+mod removed;
+mod restore_hold;
+mod retention;

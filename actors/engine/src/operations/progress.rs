@@ -1,0 +1,106 @@
+//! How far the duties have come that one node carries out for all.
+
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::ids::{NodeId, TenantId};
+use strowger_model::keys::webhook_secret;
+use strowger_model::operations::event::Value;
+use strowger_model::operations::job::{JobKind, JobRow, QueueId};
+use strowger_model::operations::progress::{ClusterJob, JobCursor, site_jobs};
+use strowger_model::ports::Rows;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+use crate::cluster::nodes::RemovalMode;
+
+impl Engine {
+    /// A duty has come further. One that the site does not have any more is refused, and progress never
+    /// goes back: the node that reports it may not lead any more.
+    pub(crate) fn advance_job(&mut self, rows: &dyn Rows, row: JobCursor) -> Reply {
+        let site = self.site(&row.tenant);
+        if !site.is_some_and(|site| site_jobs(site).any(|duty| duty == row.duty)) {
+            return Reply::Refused(Rejection::NotFound(format!("duty {}", row.duty)));
+        }
+        let before = self.state.progress.get(&row.key());
+        let advances =
+            before.is_none_or(|before| (before.done, before.part) < (row.done, row.part));
+        // The cursor also passes dead letters, which are written later or never. Only level 3 has job rows.
+        if let ClusterJob::Report(name) = &row.duty
+            && QueueId::new(JobKind::Report, name.as_str())
+                .row(rows, &format!("{:013}", row.done))
+                .map_or(advances, |job| job.status.state.is_open())
+        {
+            let fields = [
+                ("until", Value::from(TimeMs(row.done).rfc3339())),
+                ("node", row.node.to_string().into()),
+            ];
+            self.event("report.written", name, fields);
+        }
+        if advances {
+            self.state.progress.insert(row);
+        }
+        Reply::Done
+    }
+
+    /// True for a report period that the cursor has passed, so that only its row remembers it.
+    pub(crate) fn is_overtaken_report(&self, row: &JobRow) -> bool {
+        let report = ClusterJob::Report(row.queue.target.as_str().into());
+        let end: u64 = row.status.job.item.parse().unwrap_or(u64::MAX);
+        row.queue.kind == JobKind::Report
+            && self
+                .state
+                .progress
+                .values()
+                .any(|cursor| cursor.duty == report && cursor.done >= end)
+    }
+
+    /// A site is put in force. New duties begin now: no report covers the time before, and no event of
+    /// the past is sent. The secrets of webhooks leave with them.
+    pub(crate) fn reconcile_jobs(
+        &mut self,
+        before: Option<&Site>,
+        site: &Site,
+        leaving: RemovalMode,
+    ) {
+        let tenant = &site.tenant;
+        let left = before.into_iter().flat_map(|before| before.webhooks.keys());
+        let left = left.filter(|name| !site.webhooks.contains_key(name));
+        for webhook in left.filter(|_| leaving == RemovalMode::Forgotten) {
+            let secret = (tenant.clone(), webhook_secret(webhook));
+            self.state.batch.secrets.push((secret, None));
+        }
+        let gone = self.state.progress.keys().filter(|(of, duty)| {
+            let mut all = site_jobs(site);
+            of == tenant && !all.any(|one| one == *duty)
+        });
+        let gone: Vec<(TenantId, ClusterJob)> = gone.cloned().collect();
+        for key in gone {
+            self.state.progress.remove(&key);
+        }
+        for duty in site_jobs(site) {
+            let (done, part) = match &duty {
+                ClusterJob::Report(_) => (self.state.meta.now.0, 0),
+                ClusterJob::Webhook(_) => (self.state.meta.index, u32::MAX),
+            };
+            let row = JobCursor {
+                tenant: tenant.clone(),
+                duty,
+                done,
+                part,
+                node: NodeId::default(),
+            };
+            if !self.state.progress.contains_key(&row.key()) {
+                self.state.progress.insert(row);
+            }
+        }
+    }
+
+    /// The cluster was founded from a backup: its log counts anew, and no event from before is sent.
+    pub(crate) fn reset_jobs_after_restore(&mut self) {
+        let index = self.state.meta.index;
+        let sends = |row: &JobCursor| matches!(row.duty, ClusterJob::Webhook(_));
+        for row in self.state.progress.iter_mut_if(sends) {
+            (row.done, row.part) = (index, u32::MAX);
+        }
+    }
+}

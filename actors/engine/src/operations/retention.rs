@@ -1,0 +1,181 @@
+//! The retention sweep: deletes expired rows as their tables declare, in batches so small that call control does not
+//! wait. The log decides when it runs, so every node deletes the same rows.
+
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::crm::keys;
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::limits;
+use strowger_model::operations::job::{Job, JobKind, MAIL_TARGET, QueueId};
+use strowger_model::operations::removed::{RemovedContent, RemovedRow};
+use strowger_model::outbound::task::{keys as task_keys, read_task};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::scan::scan_all;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_state::tables::acd::TASK;
+use strowger_state::tables::{self, Age, AnyTable, RowRef};
+
+use crate::Engine;
+
+/// The order in which sealed levels hash the deletions. Other tables follow.
+const SEALED_ORDER: &[Table] = &[
+    Table::Event,
+    Table::Shift,
+    Table::Cdr,
+    Table::Recording,
+    Table::Contact,
+    Table::HistoryByAge,
+    Table::Task,
+    Table::Audit,
+];
+
+impl Engine {
+    /// Deletes expired rows from the tables in memory.
+    pub(crate) fn expire_in_memory(&mut self) {
+        for declared in tables::all() {
+            let table = declared.table();
+            for value in declared.expired_in_memory(self, batch_size(table)) {
+                self.release_expired(table, &value);
+                declared.replace_in_memory(self, &value, None);
+            }
+        }
+    }
+
+    /// Finds the expired rows on disk, and schedules the next sweep.
+    pub(crate) fn find_expired(
+        &mut self,
+        rows: &mut dyn Rows,
+        mut has_backlog: bool,
+    ) -> Vec<RowRef> {
+        let (mut old, mut next) = (Vec::new(), limits::EVENTS_PRUNE_EVERY_MS);
+        for declared in tables::starting_with(SEALED_ORDER) {
+            let has_more = declared.is_swept() && self.sweep_table(rows, declared, &mut old);
+            match declared.table() {
+                Table::Event if has_more => next = limits::EVENTS_PRUNE_AGAIN_MS,
+                Table::Task => has_backlog |= self.find_old_tasks(rows, &mut old),
+                // So few expire each day that one batch per sweep keeps up.
+                Table::Shift => {}
+                _ => has_backlog |= has_more,
+            }
+        }
+        if has_backlog {
+            next = limits::RECORDS_PRUNE_AGAIN_MS;
+        }
+        self.state
+            .set_deadline(self.state.meta.now.plus(next), Deadline::Events);
+        old
+    }
+
+    /// Adds a batch of a table's expired rows. True if more may be left.
+    fn sweep_table(
+        &mut self,
+        rows: &dyn Rows,
+        declared: &dyn AnyTable,
+        old: &mut Vec<RowRef>,
+    ) -> bool {
+        let table = declared.table();
+        let (mut room, mut advances) = (batch_size(table), declared.is_append_only());
+        let after = self.state.pruned.tables.get(&table).cloned();
+        for (key, value) in scan_all(rows, table, Vec::new(), after) {
+            // Only events are deleted although they are unreadable.
+            match declared
+                .age(self, &key, &value)
+                .or((table == Table::Event).then_some(Age::Expired))
+            {
+                None | Some(Age::Young) => return false,
+                Some(_) if room == 0 => return true,
+                Some(Age::Skipped) => advances = false,
+                Some(Age::Expired) => {
+                    if advances {
+                        self.state.pruned.tables.insert(table, key.clone());
+                    }
+                    if table == Table::HistoryByAge {
+                        old.extend(
+                            keys::parse_by_age(&key)
+                                .map(|(.., key)| (Table::History, key.to_vec())),
+                        );
+                    }
+                    self.release_expired(table, &value);
+                    old.push((table, key));
+                    room -= 1;
+                }
+            }
+            // Sealed levels look beyond a full batch only for recordings.
+            if room == 0 && table != Table::Recording {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Updates the state that depends on an expiring row.
+    fn release_expired(&mut self, table: Table, value: &[u8]) -> Option<()> {
+        match table {
+            Table::Cdr => {
+                let cdr: CdrRow = decode_row(value)?;
+                let ended_at = self
+                    .state
+                    .meta
+                    .clock
+                    .written_at(Some(cdr.id.0), cdr.ended_at);
+                self.state.meta.records_deleted_to =
+                    self.state.meta.records_deleted_to.max(ended_at);
+            }
+            Table::Recording => {
+                self.release_flow_recording_quota(decode_row::<RecordingRow>(value)?.spoken_ms())
+            }
+            Table::Message => {
+                let row: VoicemailRow = decode_row(value)?;
+                if row.is_to_mail {
+                    self.state.batch.expired_jobs.push((
+                        QueueId::new(JobKind::Voicemail, MAIL_TARGET),
+                        Job::for_voicemail(&row),
+                    ));
+                }
+                self.delete_voicemail(&row.key());
+            }
+            Table::Removed => {
+                if let RemovedContent::User(user) = decode_row::<RemovedRow>(value)?.content {
+                    self.state.batch.secrets.push((user.totp_secret(), None));
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Campaign tasks expire in the order in which they ended, which is indexed per tenant.
+    fn find_old_tasks(&mut self, rows: &mut dyn Rows, old: &mut Vec<RowRef>) -> bool {
+        let (limit, mut is_full) = (batch_size(Table::Task), false);
+        let tenants: Vec<_> = self.state.sites.keys().cloned().collect();
+        for tenant in &tenants {
+            let (kept_ms, mut expired) = (TASK.retention_ms(self, Some(tenant), None), 0);
+            let after = self.state.pruned.tasks.get(tenant).map(Vec::as_slice);
+            for (key, _) in rows.scan(Table::TaskIndex, &task_keys::ended(tenant), after, limit) {
+                if task_keys::time_of(&key).is_none_or(|at| self.retention_age(None, at) <= kept_ms)
+                {
+                    break;
+                }
+                self.state.pruned.tasks.insert(tenant.clone(), key.clone());
+                expired += 1;
+                match task_keys::id_of(&key).and_then(|id| read_task(rows, tenant, id)) {
+                    Some(task) if self.retain_suppression(rows, &task, kept_ms) => {}
+                    Some(task) => old.push((Table::Task, task_keys::task(tenant, task.id))),
+                    // A dangling entry would be found again and again.
+                    None => old.push((Table::TaskIndex, key)),
+                }
+            }
+            is_full |= expired == limit;
+        }
+        is_full
+    }
+}
+
+fn batch_size(table: Table) -> usize {
+    match table {
+        Table::Event => limits::EVENTS_PRUNED_PER_TICK,
+        Table::Unreached => usize::MAX,
+        _ => limits::RECORDS_PRUNED_PER_TICK,
+    }
+}

@@ -1,0 +1,146 @@
+//! Bookkeeping for the abandon limit: a surplus call holds its part of the allowance from the commit that dials it until
+//! it reaches an agent or is counted, with its CDR.
+
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, Disposition, LegRole};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, CampaignName, TenantKey};
+use strowger_model::outbound::compliance::{ComplianceRow, PredictiveCallStatus, compliance_key};
+use strowger_model::outbound::task::CallTask;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::DialerSpec;
+
+use crate::Engine;
+
+impl Engine {
+    /// Sets the fate of a predictive campaign's call. Other calls have none.
+    pub(crate) fn set_pacing_result(&mut self, id: CallId, fate: PredictiveCallStatus) {
+        if let Some(task) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.task.as_mut())
+        {
+            task.fate = task.fate.and(Some(fate));
+        }
+    }
+
+    /// Registers a new call of a predictive campaign, and starts a new period if one is due.
+    pub(crate) fn count_dial(&mut self, key: &TenantKey<CampaignName>, id: CallId, today: u32) {
+        let is_surplus = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(CallRow::is_unattended);
+        let dialer = &mut self.campaign_row_mut(key).dialer;
+        // A change of the site's time zone must not reopen the previous period.
+        let day = today.max(dialer.period);
+        (dialer.answered, dialer.abandoned) = dialer.counts_on(day);
+        dialer.period = dialer.period_of(day);
+        dialer.last_call = Some(id);
+        dialer.surplus.extend(is_surplus.then_some(id));
+        if let Some(task) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.task.as_mut())
+        {
+            task.fate = Some(if is_surplus {
+                PredictiveCallStatus::Ringing
+            } else {
+                PredictiveCallStatus::Reserved
+            });
+            task.day = day;
+        }
+    }
+
+    /// Counts an ended call of a predictive campaign. True if it counts as abandoned.
+    pub(crate) fn count_call_end(
+        &mut self,
+        rows: &mut dyn Rows,
+        own: &CallTask,
+        cdr: &CdrRow,
+    ) -> bool {
+        let Some(fate) = own.fate else {
+            return false;
+        };
+        let key = (cdr.tenant.clone(), own.campaign.clone());
+        let limit = self
+            .campaign_spec(&key)
+            .map(|spec| spec.dialer.abandon_max_percent);
+        let is_marked = self.has_level(3) && cdr.is_marked_machine();
+        let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
+        // A call that the carrier rejected is a dial, but says nothing about how callees answer.
+        let is_rejected = self
+            .auto_dial_of(cdr.call)
+            .is_some_and(|dial| dial.progress.has_failed);
+        let dialer = &mut self.campaign_row_mut(&key).dialer;
+        dialer.surplus.remove(&cdr.call);
+        let callees = || {
+            cdr.legs
+                .iter()
+                .filter(|leg| matches!(leg.role, LegRole::Trunk(..)) && !leg.is_unsent)
+        };
+        let Some(dialled_at) = callees().map(|leg| leg.started_at).min() else {
+            return false;
+        };
+        let answered_at = callees().filter_map(|leg| leg.answered_at).min();
+        let has_talked = cdr.first_answered_at().is_some();
+        // Nobody knows whether the callee of a lost call picked up, so the worst is assumed.
+        let is_lost = cdr.disposition == Disposition::NodeLost;
+        let is_interrupted =
+            !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
+        let is_abandoned = match fate {
+            PredictiveCallStatus::Reserved
+            | PredictiveCallStatus::Machine
+            | PredictiveCallStatus::Connected => false,
+            PredictiveCallStatus::Ringing => !is_rejected && (is_lost || answered_at.is_some()),
+            PredictiveCallStatus::Waiting | PredictiveCallStatus::Abandoned => true,
+        };
+        // An answered surplus call was sampled at its answer.
+        if matches!(
+            fate,
+            PredictiveCallStatus::Reserved
+                | PredictiveCallStatus::Ringing
+                | PredictiveCallStatus::Machine
+        ) && !is_lost
+            && !is_rejected
+        {
+            dialer.profile.add_ring(
+                answered_at.unwrap_or(cdr.ended_at).since(dialled_at),
+                has_talked,
+            );
+        }
+        if has_talked {
+            dialer.profile.add_talk(
+                cdr.transferred_talks()
+                    .next()
+                    .map_or(cdr.talk_ms, |talk| talk.talk_ms),
+            );
+        }
+        let day_key = compliance_key(&key, own.day);
+        let stored: Option<ComplianceRow> = rows
+            .get(Table::Compliance, &day_key)
+            .and_then(|row| decode_row(&row));
+        let limit = limit.or(stored.map(|row| row.limit_percent));
+        let call = ComplianceRow {
+            day: own.day,
+            period: dialer.period_of(own.day),
+            limit_percent: limit.unwrap_or(DialerSpec::default().abandon_max_percent),
+            dialled,
+            answered: u64::from((has_talked && !is_marked) || is_abandoned),
+            abandoned: u64::from(is_abandoned),
+            messages: u64::from(fate == PredictiveCallStatus::Abandoned),
+            interrupted: u64::from(is_interrupted),
+            machines: u64::from(is_marked || fate == PredictiveCallStatus::Machine),
+        };
+        if call.period == dialer.period {
+            dialer.answered += call.answered;
+            dialer.abandoned += call.abandoned;
+        }
+        let mut day = stored.unwrap_or_default();
+        day += call;
+        self.writer(rows).put(Table::Compliance, &day_key, &day);
+        is_abandoned
+    }
+}

@@ -1,0 +1,697 @@
+//! Tasks of campaigns: they are made by hand, from files, by rules and for cases, put off, and ended.
+//!
+//! Like customers, they are read and written at once, not at the end of the entry. Invariants: a task has exactly
+//! the index rows that belong to its state; the figures of a campaign count each of its tasks once; nobody who has an
+//! open task in a campaign gets another one there, except for another case.
+
+use strowger_model::command::{Rejection, Reply, TaskBatch, TaskReply};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{
+    AgentId, CallId, CampaignName, CaseId, CustomerId, TaskId, TenantId, TenantKey,
+};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::outbound::campaign::{CampaignRow, ListScan};
+use strowger_model::outbound::task::{
+    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index, tasks_of_person,
+};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::{CampaignSpec, Site};
+use strowger_model::time::TimeMs;
+use strowger_state::outbound::is_recently_listed;
+
+use crate::Engine;
+use crate::desktop::outcomes::check_text;
+
+/// A task that is to be made. Nothing refuses it any more.
+pub(crate) struct PlannedTask {
+    pub(super) wish: NewTask,
+    pub(super) number: E164,
+    pub(super) due: TimeMs,
+    pub(super) consent: String,
+}
+
+/// A task that was asked for.
+pub(crate) struct AddedTask {
+    /// Its id.
+    pub(crate) id: TaskId,
+    /// False if it was there before.
+    pub(crate) is_new: bool,
+}
+
+impl Engine {
+    /// Makes a task. If the same customer has an open one in the campaign that is for no other case, that one is taken
+    /// instead: the case, its time and the agent who has promised to call are noted there.
+    pub(crate) fn add_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        wish: NewTask,
+    ) -> Result<AddedTask, Rejection> {
+        let planned = self.plan_task(rows, tenant, wish)?;
+        Ok(self.add_planned_task(rows, tenant, planned))
+    }
+
+    /// Makes a task that was planned, and reports it.
+    pub(crate) fn add_planned_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        planned: PlannedTask,
+    ) -> AddedTask {
+        let made = self.make_task(rows, tenant, planned);
+        if made.is_new
+            && let Some(task) = read_task(rows, tenant, made.id)
+        {
+            self.task_event("task.added", &task, None);
+        }
+        made
+    }
+
+    /// Checks the wish for a task.
+    pub(crate) fn plan_task(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        mut wish: NewTask,
+    ) -> Result<PlannedTask, Rejection> {
+        // The customer may have been merged since the wish was written.
+        wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
+        let site = self.site(tenant);
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(site, &wish.campaign)?;
+        check_wish(site, &wish)?;
+        let address = spec
+            .content
+            .check_recipient(
+                rows,
+                tenant,
+                &wish,
+                self.state.meta.now,
+                self.state.meta.feature_level,
+            )
+            .map_err(Rejection::Conflict)?;
+        if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
+            return Err(Rejection::Conflict(
+                "the recipient has unsubscribed".to_owned(),
+            ));
+        }
+        let number = number_of(rows, tenant, &wish, address)?;
+        if is_do_not_call(rows, site, &wish.campaign, number) {
+            let what = format!("{number} does not want to be called for campaigns");
+            return Err(Rejection::Conflict(what));
+        }
+        let now = self.state.meta.now;
+        let reminder = wish
+            .data
+            .appointment
+            .zip(spec.content.remind_ms)
+            .map(|(at, ahead_ms)| at.before(ahead_ms));
+        let due = wish.due.or(reminder).unwrap_or(now).max(now);
+        if due > now.plus(limits::TASK_AHEAD_MS) {
+            let what = "a task can be due in two years at most";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        let key = (tenant.clone(), wish.campaign.clone());
+        let open = self
+            .state
+            .campaigns
+            .get(&key)
+            .map_or(0, |row| row.counts.remaining());
+        let limit = if self.has_level(3) {
+            limits::LEADS_PER_CAMPAIGN
+        } else {
+            limits::TASKS_PER_CAMPAIGN
+        };
+        let is_full = open >= limit;
+        if is_full && open_task(rows, tenant, &wish, number).is_none() {
+            let what = format!(
+                "campaign {} has {open} open tasks, and takes no more",
+                key.1
+            );
+            return Err(Rejection::Conflict(what));
+        }
+        Ok(PlannedTask {
+            consent: spec.consent.clone(),
+            wish,
+            number,
+            due,
+        })
+    }
+
+    fn make_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        planned: PlannedTask,
+    ) -> AddedTask {
+        if let Some(open) = open_task(rows, tenant, &planned.wish, planned.number) {
+            let id = open.id;
+            self.join_task(rows, open, planned.wish);
+            return AddedTask { id, is_new: false };
+        }
+        let task = self.build_task(tenant, planned);
+        let id = self.insert_task(rows, task);
+        AddedTask { id, is_new: true }
+    }
+
+    /// Gives a new task its id, and writes it.
+    pub(super) fn insert_task(&mut self, rows: &mut dyn Rows, task: Task) -> TaskId {
+        let id = TaskId(self.mint_id());
+        self.write_task(rows, None, Task { id, ..task });
+        id
+    }
+
+    /// A planned task, still without an id.
+    pub(super) fn build_task(&self, tenant: &TenantId, planned: PlannedTask) -> Task {
+        let PlannedTask {
+            wish,
+            number,
+            due,
+            consent,
+        } = planned;
+        let now = self.state.meta.now;
+        Task {
+            id: TaskId::default(),
+            tenant: tenant.clone(),
+            campaign: wish.campaign,
+            customer: wish.customer,
+            number,
+            is_main_number: wish.number.is_none(),
+            state: TaskState::Due,
+            due,
+            agent: wish.agent,
+            case: wish.case,
+            why: wish.why,
+            consent,
+            made_at: now,
+            made_by: self.written_by(),
+            changed_at: now,
+            tries: 0,
+            attempts: Vec::new(),
+            agreed: None,
+            is_last: false,
+            is_reached: false,
+            note: String::new(),
+            data: wish.data,
+            response: Default::default(),
+            refunds: Default::default(),
+            disputed: None,
+            lead: Default::default(),
+        }
+    }
+
+    /// An open task is wanted once more. One of no case becomes that of the case, with its agent and time; for the same
+    /// case, another time or agent may have been promised.
+    fn join_task(&mut self, rows: &mut dyn Rows, open: Task, wish: NewTask) {
+        if wish.case.is_none() {
+            return;
+        }
+        let now = self.state.meta.now;
+        let is_own = open.case == wish.case;
+        let mut task = open.clone();
+        task.is_last = false;
+        // The same promise once more is no other time.
+        let due = wish.due.filter(|due| !is_own || *due != open.due);
+        if open.call().is_some() {
+            task.agreed = due.or(task.agreed);
+        } else if due.is_some() || !is_own {
+            task.reschedule(due.unwrap_or(now).max(now));
+        }
+        task.agent = wish.agent.or(task.agent.filter(|_| !is_own));
+        (task.case, task.why) = (wish.case, wish.why);
+        if task != open {
+            self.write_task(rows, Some(&open), task);
+        }
+    }
+
+    /// Ends the tasks of a case. If an agent is calling, no further call follows that one.
+    pub(crate) fn end_tasks_of_case(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        (case, why): (CaseId, &str),
+    ) {
+        let prefix = keys::by_case(tenant, case);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        for task in tasks {
+            self.end_task(rows, task, why.to_owned());
+        }
+    }
+
+    /// Ends a task without a further call, whatever outcome the agent of the last call still chooses.
+    pub(crate) fn end_task(&mut self, rows: &mut dyn Rows, before: Task, note: String) {
+        if before.is_last || before.state == TaskState::Never {
+            return;
+        }
+        let mut task = before.clone();
+        task.is_last = true;
+        if task.state.is_open() {
+            task.note = note;
+            if task.call().is_none() {
+                task.state = TaskState::Done;
+                self.task_event("task.done", &task, None);
+            }
+        }
+        self.write_task(rows, Some(&before), task);
+    }
+
+    /// Puts customers on the list of a campaign.
+    pub(crate) fn add_task_batch(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        batch: TaskBatch,
+    ) -> Result<Reply, Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(&site, &batch.campaign)?;
+        if batch.tasks.len() > limits::TASKS_PER_COMMAND {
+            return Err(Rejection::Conflict("the batch is too large".to_owned()));
+        }
+        let by_rule = batch.round.is_some();
+        let (mut made, mut known, mut reached, mut refused) = (0u64, 0u64, 0u64, Vec::new());
+        for (place, wish) in (0u64..).zip(batch.tasks) {
+            let wish = NewTask {
+                campaign: batch.campaign.clone(),
+                // The row that says since when somebody is listed goes with the customer.
+                customer: wish.customer.map(|id| canonical_id(rows, tenant, id)),
+                ..wish
+            };
+            let customer = wish.customer.clone().filter(|_| by_rule);
+            let listed = customer.map(|id| keys::last_listed(tenant, &id, &batch.campaign));
+            if let Some(key) = &listed
+                && self.is_listed(rows, spec, key)
+            {
+                known += 1;
+                continue;
+            }
+            let planned = match self.plan_task(rows, tenant, wish) {
+                Ok(planned) => planned,
+                Err(refusal) => {
+                    refused.push((place, refusal.to_string()));
+                    continue;
+                }
+            };
+            if batch.skip_reached && is_already_reached(rows, tenant, &planned) {
+                reached += 1;
+            } else if self.make_task(rows, tenant, planned).is_new {
+                made += 1;
+            } else {
+                known += 1;
+            }
+            if let Some(key) = listed {
+                let now = self.state.meta.now.0.to_be_bytes().to_vec();
+                self.writer(rows).put_bytes(Table::TaskIndex, &key, now);
+            }
+        }
+        if let Some(round) = batch.round {
+            self.note_round(tenant, &batch.campaign, round, made);
+        }
+        if made > 0 {
+            let fields = [
+                ("made", Value::from(made)),
+                ("known", known.into()),
+                ("by_rule", Value::from(by_rule.then_some("yes"))),
+            ];
+            self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
+        }
+        Ok(Reply::Task(TaskReply::Listed {
+            made,
+            known,
+            refused,
+            reached,
+        }))
+    }
+
+    /// True if a rule has put a customer on the list before, and may not do so again yet.
+    fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
+        let at = rows.get(Table::TaskIndex, key);
+        let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
+        at.is_some_and(|at| {
+            is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now)
+        })
+    }
+
+    /// A look at all customers has come further. One of a node that leads no more changes nothing.
+    fn note_round(
+        &mut self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        round: ListScan,
+        made: u64,
+    ) {
+        let row = self.campaign_row_mut(&(tenant.clone(), campaign.clone()));
+        let place = |round: &ListScan| (round.begun_at, round.ended_at.is_some(), round.looked_at);
+        let known = row.round.as_ref();
+        if known.is_some_and(|known| place(known) >= place(&round)) {
+            return;
+        }
+        let before = known.filter(|known| known.begun_at == round.begun_at);
+        let made = before.map_or(0, |known| known.made) + made;
+        row.round = Some(ListScan { made, ..round });
+    }
+
+    pub(crate) fn drop_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: TaskId,
+        why: String,
+    ) -> Result<(), Rejection> {
+        check_text("the reason", &why, limits::TASK_TEXT_BYTES)?;
+        let task = read_task(rows, tenant, id);
+        let task = task.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let note = if why.is_empty() {
+            "taken off the list".to_owned()
+        } else {
+            why
+        };
+        self.end_task(rows, task, note);
+        Ok(())
+    }
+
+    /// Checks a time for the next call on which a customer has agreed. Returns the task as it is.
+    pub(crate) fn validate_reschedule(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        id: TaskId,
+        (at, agent): (TimeMs, Option<&AgentId>),
+    ) -> Result<Task, Rejection> {
+        let now = self.state.meta.now;
+        let site = self.site(tenant);
+        let is_known = |agent: &AgentId| site.is_some_and(|site| site.agents.contains_key(agent));
+        if let Some(agent) = agent.filter(|agent| !is_known(agent)) {
+            return Err(Rejection::NotFound(format!("agent {agent}")));
+        }
+        if at <= now || at > now.plus(limits::TASK_AHEAD_MS) {
+            let what = "the time must lie ahead, by two years at most";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        let before = read_task(rows, tenant, id);
+        let before = before.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        if before.state == TaskState::Never
+            || self
+                .site(tenant)
+                .is_some_and(|site| is_do_not_call(rows, site, &before.campaign, before.number))
+        {
+            let what = format!("{} does not want to be called again", before.number);
+            return Err(Rejection::Conflict(what));
+        }
+        if before.attempts.len() >= limits::TASK_ATTEMPTS {
+            let what = format!("{id} has had as many calls as a task may have");
+            return Err(Rejection::Conflict(what));
+        }
+        Ok(before)
+    }
+
+    pub(crate) fn pause_campaign(
+        &mut self,
+        tenant: &TenantId,
+        campaign: CampaignName,
+        on: bool,
+    ) -> Result<(), Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        campaign_of(&site, &campaign)?;
+        // From here on, the user's choice counts instead of a restore's.
+        let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
+        self.state.meta.restore_hold.release(&held);
+        let key = (tenant.clone(), campaign);
+        if self
+            .state
+            .campaigns
+            .get(&key)
+            .is_some_and(|row| row.is_paused)
+            == on
+        {
+            return Ok(());
+        }
+        self.campaign_row_mut(&key).is_paused = on;
+        let kind = if on {
+            "campaign.paused"
+        } else {
+            "campaign.resumed"
+        };
+        self.campaign_event(kind, tenant, &key.1, []);
+        Ok(())
+    }
+
+    /// The row of a campaign, made if there is none yet.
+    pub(crate) fn campaign_row_mut(&mut self, key: &TenantKey<CampaignName>) -> &mut CampaignRow {
+        let new = || CampaignRow::new(key.0.clone(), key.1.clone());
+        self.state.campaigns.get_or_insert_with(key, new)
+    }
+
+    /// Writes a task with the rows by which it is found, and counts it where it belongs now.
+    pub(crate) fn write_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: Option<&Task>,
+        mut task: Task,
+    ) {
+        // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
+        let is_given = |before: &Task| {
+            !before.state.is_open()
+                && (before.customer != task.customer
+                    || before.lead.list != task.lead.list
+                    || before.lead.memberships.len() != task.lead.memberships.len())
+                && (before.lead.memberships.is_empty() || !task.state.is_open())
+        };
+        if !before.is_some_and(is_given) {
+            task.changed_at = self.state.meta.now;
+        }
+        let spec = self
+            .site(&task.tenant)
+            .and_then(|site| site.campaign(&task.campaign));
+        if let Some((spec, before)) = spec.zip(before) {
+            spec.content.score_task(before, &mut task);
+        }
+        self.assign_lane(before, &mut task);
+        self.store_task(rows, before, &task);
+        self.recount_lead(rows, before, Some(&task));
+        // Formulas do not see when it is due.
+        let same = |before: &Task| {
+            let is_same = before.customer == task.customer && before.state == task.state;
+            is_same && before.outcome() == task.outcome()
+        };
+        if let Some(customer) = task.customer.as_ref().filter(|_| !before.is_some_and(same)) {
+            self.mark_customer_dirty(&task.tenant, customer);
+        }
+        let row = self.campaign_row_mut(&(task.tenant.clone(), task.campaign.clone()));
+        if let Some(before) = before {
+            row.counts.remove(before);
+        }
+        row.counts.add(&task);
+        row.responses.recount(before, &task);
+    }
+
+    /// Writes a task and its index rows, without touching its timestamp or any counter.
+    pub(super) fn store_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, task: &Task) {
+        let old = before.map_or_else(Vec::new, keys::index_rows);
+        let new = keys::index_rows(task);
+        let mut writer = self.writer(rows);
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            writer.delete(Table::TaskIndex, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            writer.put_bytes(Table::TaskIndex, key, Vec::new());
+        }
+        writer.put(Table::Task, &keys::task(&task.tenant, task.id), task);
+    }
+
+    /// Reduces an expired lead to its suppression, if an import has renewed that within `kept_ms`. False otherwise.
+    pub(crate) fn retain_suppression(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &Task,
+        kept_ms: u64,
+    ) -> bool {
+        let renewed = task
+            .lead
+            .renewed_at
+            .filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
+        if let Some(at) = renewed {
+            self.store_task(rows, Some(task), &task.to_suppression(at));
+        }
+        renewed.is_some()
+    }
+
+    /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may
+    /// be left.
+    pub(crate) fn remove_tasks_of(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        customer: &CustomerId,
+    ) -> bool {
+        let most = limits::RECORDS_REMOVED;
+        let prefix = keys::by_customer(tenant, customer);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), most);
+        let is_full = tasks.len() == most;
+        for task in tasks {
+            self.remove_task(rows, task);
+        }
+        let listed = rows.scan(
+            Table::TaskIndex,
+            &keys::listings_by_customer(tenant, customer),
+            None,
+            most,
+        );
+        let mut writer = self.writer(rows);
+        for (key, _) in &listed {
+            writer.delete(Table::TaskIndex, key);
+        }
+        is_full || listed.len() == most
+    }
+
+    /// Removes a task. The figures of its campaign count it on, as one that is done.
+    pub(crate) fn remove_task(&mut self, rows: &mut dyn Rows, mut task: Task) {
+        if task.state.is_open() {
+            let before = task.clone();
+            task.state = TaskState::Done;
+            self.write_task(rows, Some(&before), task.clone());
+        }
+        self.writer(rows)
+            .delete(Table::Task, &keys::task(&task.tenant, task.id));
+    }
+
+    /// Reports something about a task. `call` is the one in which it happened.
+    pub(crate) fn task_event(&mut self, kind: &str, task: &Task, call: Option<CallId>) {
+        let agent = task.attempts.last().map(|last| &last.agent);
+        let agent = agent.filter(|agent| !agent.as_str().is_empty());
+        let agent = agent.filter(|_| call.is_some()).or(task.agent.as_ref());
+        let fields = [
+            ("agent", agent.map(ToString::to_string).into()),
+            ("call", Value::from(call.map(|call| call.to_string()))),
+            (
+                "customer",
+                task.customer.as_ref().map(ToString::to_string).into(),
+            ),
+            ("case", task.case.map(|case| case.to_string()).into()),
+            ("outcome", task.outcome().map(str::to_owned).into()),
+        ];
+        let mut fields = self.with_campaign(&task.tenant, &task.campaign, fields);
+        if self.has_level(3) {
+            let attempt = task
+                .attempts
+                .iter()
+                .find(|attempt| Some(attempt.call) == call);
+            let result = attempt.and_then(|attempt| attempt.result);
+            fields.push((
+                "result",
+                result.map(|result| result.as_str().to_owned()).into(),
+            ));
+        }
+        self.event(kind, task.id, fields);
+    }
+
+    /// Reports something about a campaign.
+    pub(crate) fn campaign_event<const N: usize>(
+        &mut self,
+        kind: &str,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        fields: [(&'static str, Value); N],
+    ) {
+        let fields = self.with_campaign(tenant, campaign, fields);
+        self.event(kind, campaign, fields);
+    }
+
+    /// The fields of an event with the campaign and its queue and client company, by which it is known who may see
+    /// it.
+    fn with_campaign<const N: usize>(
+        &self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        fields: [(&'static str, Value); N],
+    ) -> Vec<(&'static str, Value)> {
+        let site = self.site(tenant);
+        let spec = site.and_then(|site| Some((site, site.campaign(campaign)?)));
+        let queue = spec.and_then(|(_, spec)| spec.queue.as_ref());
+        let client = spec.and_then(|(site, spec)| site.client_of_campaign(spec));
+        let of_campaign = [
+            ("campaign", Value::from(campaign.as_str())),
+            ("queue", queue.map(ToString::to_string).into()),
+            ("client", client.map(ToString::to_string).into()),
+        ];
+        of_campaign.into_iter().chain(fields).collect()
+    }
+}
+
+/// A campaign of a site.
+pub(crate) fn campaign_of<'s>(
+    site: &'s Site,
+    name: &CampaignName,
+) -> Result<&'s CampaignSpec, Rejection> {
+    let spec = site.campaign(name);
+    spec.ok_or_else(|| Rejection::NotFound(format!("campaign {name}")))
+}
+
+/// Refuses a wish with texts that are too long, or with an agent whom the site does not know.
+fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
+    check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+    match &wish.agent {
+        Some(agent) if !site.agents.contains_key(agent) => {
+            Err(Rejection::NotFound(format!("agent {agent}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The number that is to be called for a new task, or else the key of its e-mail address.
+pub(super) fn number_of(
+    rows: &dyn Rows,
+    tenant: &TenantId,
+    wish: &NewTask,
+    address: Option<E164>,
+) -> Result<E164, Rejection> {
+    let Some(id) = &wish.customer else {
+        let what = "a task needs a customer or a number";
+        return wish
+            .number
+            .or(address)
+            .ok_or_else(|| Rejection::Conflict(what.to_owned()));
+    };
+    let customer = read_customer(rows, tenant, id);
+    let customer = customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))?;
+    let number = wish
+        .number
+        .or_else(|| customer.profile.numbers.first().copied());
+    number
+        .or(address)
+        .ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
+}
+
+/// True if a new task would contact somebody whom its campaign has already reached.
+fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask) -> bool {
+    let PlannedTask { wish, number, .. } = planned;
+    let tasks = tasks_of_person(rows, tenant, *number, wish.customer.as_ref());
+    let has_contact = tasks.iter().any(|task| {
+        task.campaign == wish.campaign
+            && task.data.has_same_purpose(&wish.data)
+            && task.has_made_contact()
+    });
+    has_contact && open_task(rows, tenant, wish, *number).is_none()
+}
+
+/// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
+/// call promised for it does not end with another case, or with a call that goes on already.
+fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
+    let tasks = tasks_of_person(rows, tenant, number, wish.customer.as_ref()).into_iter();
+    let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;
+    let is_free = |task: &Task| task.case.is_none() && task.call().is_none();
+    let open = tasks.filter(|task| {
+        // An appointment gets one reminder, however often it is imported.
+        let is_open = task.state.is_open() || (task.data.appointment.is_some() && !task.is_last);
+        is_open
+            && task.campaign == wish.campaign
+            && task.data.has_same_purpose(&wish.data)
+            && (is_own(task) || is_free(task))
+    });
+    open.min_by_key(|task| !is_own(task))
+}

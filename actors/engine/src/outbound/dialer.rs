@@ -1,0 +1,312 @@
+//! The next task of a campaign: an agent asks for it at a screen or phone, or is free and gets it.
+//!
+//! One commit finds the task, notes the attempt and begins the call. So nobody else has the same task, and no other
+//! node dials it again. The agent's own phone rings first, while the screen shows the customer; then the customer is
+//! dialled as if the agent had done so, with all limits for calls outside.
+//!
+//! Invariants: nobody is dialled outside the hours of the campaign, more often than it allows, or after having said
+//! no; while callers wait whom the agent could serve, the agent gets no task.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::Caller;
+use strowger_model::command::{Dial, Rejection, Reply, TaskReply};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TenantKey};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::outbound::task::{Attempt, CallTask, Task, TaskState, keys, read_task};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::security::access::Role;
+use strowger_model::site::{DiallingMode, Site};
+use strowger_state::outbound::dialer::Taker;
+use strowger_state::pbx::station::unknown_agent;
+
+use crate::Engine;
+use crate::breaker::admission::DialTarget;
+use crate::crm::customers::set_call_customer;
+use crate::outbound::eligibility::{EligibleTask, Outreach};
+
+/// How an agent comes to take a task.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TaskRequest {
+    /// The dialer assigns it.
+    Paced,
+    /// Somebody asks for it.
+    Manual,
+    /// The agent reads the screen pop while the phone rings.
+    RingingPreview,
+    /// The agent reads the screen pop, then dials or skips.
+    Preview,
+}
+
+impl Engine {
+    /// An agent takes the next task.
+    pub(crate) fn take_next_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &TenantKey<AgentId>,
+        campaign: Option<&CampaignName>,
+        request: TaskRequest,
+    ) -> Result<Reply, Rejection> {
+        let is_paced = request == TaskRequest::Paced;
+        let taker = self.task_taker(key, None)?;
+        let agent = self
+            .state
+            .agents
+            .get(key)
+            .ok_or_else(|| unknown_agent(key))?;
+        if is_paced && agent.activity != AgentActivity::Idle {
+            return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
+        }
+        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
+        let has_asked = !is_paced && self.state.batch.role == Some(Role::Agent);
+        let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
+        let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
+        let EligibleTask {
+            task, number, to, ..
+        } = self.find_task(rows, &taker, campaign, is_paced)?;
+        let wish = Dial {
+            called: Some(number),
+            auto_answer: answers,
+            ..Dial::new(taker.station.1.clone(), to)
+        };
+        let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
+        self.end_wrap_up(key)?;
+        let id = task.id;
+        self.begin_task_attempt(rows, (task, number), call, (&key.1, is_paced));
+        if !is_paced {
+            self.mark_preview(call, request == TaskRequest::Preview);
+        }
+        Ok(Reply::Task(TaskReply::Begun { task: id, call }))
+    }
+
+    /// A phone has dialled the code for the next task: the call in which it waits goes on to the customer.
+    fn take_next_by_phone(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: CallId,
+        station: &TenantKey<Extension>,
+    ) -> Result<(), Rejection> {
+        let agent = self.agent_at(station);
+        let key = agent.ok_or_else(|| Rejection::NotFound("agent".to_owned()))?;
+        let taker = self.task_taker(&key, Some(id))?;
+        let EligibleTask {
+            task, number, to, ..
+        } = self.find_task(rows, &taker, None, false)?;
+        self.end_wrap_up(&key)?;
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.to.clone_from(&to);
+        }
+        self.begin_task_attempt(rows, (task, number), id, (&key.1, false));
+        self.mark_preview(id, false);
+        if self.begin_preview(id) {
+            return Ok(());
+        }
+        let from = Caller::from_extension(station.1.clone());
+        let destination = self.route_dialled(&station.0, &from, &to);
+        if let Some(ending) = self.route_call(id, destination, Some(number)) {
+            self.clear_call(id, ending);
+        }
+        Ok(())
+    }
+
+    /// Serves the phones that have dialled the code for the next task with the last command, and the callers who
+    /// have said in a flow that they want no more calls.
+    pub(crate) fn process_task_requests(&mut self, rows: &mut dyn Rows) {
+        for (id, station) in std::mem::take(&mut self.state.batch.tasks.asks) {
+            if let Err(refusal) = self.take_next_by_phone(rows, id, &station) {
+                self.report_no_task(id, &station, &refusal);
+            }
+        }
+        for (tenant, number, call) in std::mem::take(&mut self.state.batch.tasks.opt_outs) {
+            let why = "said so in a menu".to_owned();
+            self.opt_out(rows, &tenant, number, (why, Some(call)));
+        }
+    }
+
+    /// The next task for an agent: first those that the agent has promised, then those of the campaigns in
+    /// [turn](super::sharing). Tasks that cannot be called now are put off, or end. A limit that one campaign has reached does not
+    /// keep the agent from the others.
+    fn find_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        taker: &Taker,
+        campaign: Option<&CampaignName>,
+        is_paced: bool,
+    ) -> Result<EligibleTask, Rejection> {
+        let (tenant, agent) = &taker.key;
+        let whole = self.site(tenant).cloned();
+        let whole = whole.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site: &Site = &whole;
+        let mut own = site.campaigns_of(agent);
+        own.retain(|(name, spec)| {
+            let is_meant = campaign.is_none_or(|campaign| campaign == *name);
+            let is_automatic = spec.pace == DiallingMode::Progressive
+                || spec.pace == DiallingMode::Predictive
+                    && (campaign.is_some() || self.has_level(3));
+            is_meant && (!is_paced || is_automatic)
+        });
+        if own.is_empty() {
+            let of = campaign.map_or_else(
+                || "any campaign".to_owned(),
+                |one| format!("campaign {one}"),
+            );
+            let what = format!("agent {agent} does not call for {of}");
+            return Err(Rejection::Conflict(what));
+        }
+        self.drop_blended(&taker.key, &mut own)?;
+        own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
+        // Sealed levels take the campaigns in the order of the site, with one budget of tasks for all.
+        let takes_turns = self.has_level(3);
+        let lists = own
+            .iter()
+            .filter(|_| !takes_turns)
+            .map(|(name, _)| keys::waiting(tenant, name));
+        let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
+        let mut left = limits::TASKS_LOOKED_AT;
+        let mut refused = None;
+        let how = if is_paced {
+            Outreach::Agent(&taker.station)
+        } else {
+            Outreach::Requested(&taker.station)
+        };
+        for (place, list) in lists.enumerate() {
+            let is_promised = place == 0;
+            for (key, _) in rows.scan(Table::TaskIndex, &list, None, left) {
+                if keys::time_of(&key).is_none_or(|due| due > self.state.meta.now) {
+                    break;
+                }
+                let task = keys::id_of(&key).and_then(|id| read_task(rows, tenant, id));
+                // A promised task may belong to a campaign that is closed now.
+                let task = task.and_then(|task| {
+                    let spec = own.iter().find(|(name, _)| **name == task.campaign)?;
+                    Some((task, spec.1))
+                });
+                let Some((task, spec)) = task else { continue };
+                left = left.saturating_sub(1);
+                match self.check_eligibility(rows, (site, spec), task, how) {
+                    Ok(Some(found)) => return Ok(found),
+                    Ok(None) => {}
+                    Err(refusal) => {
+                        refused = Some(refusal);
+                        // Promised tasks belong to several campaigns, those of the other lists to one.
+                        if !is_promised {
+                            break;
+                        }
+                    }
+                }
+            }
+        }
+        if takes_turns {
+            let mut turn = self.campaign_turn(rows, tenant, &own);
+            while let Some(key) = turn.front() {
+                match self.next_eligible_task(rows, &key, how) {
+                    Ok(found) => {
+                        self.charge_turn(&turn);
+                        return Ok(found);
+                    }
+                    Err(Rejection::NobodyDue(_)) => {}
+                    Err(refusal) => refused = Some(refusal),
+                }
+                turn.pass();
+            }
+        }
+        let what = format!("nobody is to be called by agent {agent} now");
+        Err(refused.unwrap_or(Rejection::NobodyDue(what)))
+    }
+
+    /// Records the attempt that this call makes. The agent is empty for a call without one.
+    pub(crate) fn begin_task_attempt(
+        &mut self,
+        rows: &mut dyn Rows,
+        (before, number): (Task, E164),
+        id: CallId,
+        (agent, is_paced): (&AgentId, bool),
+    ) {
+        let now = self.state.meta.now;
+        let mut task = before.clone();
+        task.state = TaskState::Dialling {
+            call: id,
+            agent: agent.clone(),
+        };
+        task.tries += 1;
+        (task.agreed, task.is_last) = (None, false);
+        task.note.clear();
+        if before.dial_result() == Some(DialResult::InvalidNumber) && before.has_valid_number() {
+            // The same response for another number is new evidence about the trunk.
+            task.refunds.known_status = None;
+        }
+        self.log_attempt(rows, &task, id.0);
+        task.attempts.push(Attempt {
+            call: id,
+            at: now,
+            number,
+            agent: agent.clone(),
+            is_abandoned: false,
+            disposition: None,
+            result: None,
+            outcome: None,
+        });
+        self.task_event("task.dialling", &task, Some(id));
+        let Some(site) = self.site(&task.tenant).cloned() else {
+            return;
+        };
+        let today = site.tariff.periods(now).day;
+        let key = (task.tenant.clone(), task.campaign.clone());
+        self.campaign_row_mut(&key).count_call(today);
+        let customer = task.customer.as_ref();
+        let customer = customer.and_then(|id| read_customer(rows, &task.tenant, id));
+        let spec = site.campaign(&task.campaign);
+        let client = spec.and_then(|spec| site.client_of_campaign(spec));
+        let queue = site
+            .queue_of_campaign(&task.campaign)
+            .filter(|_| self.has_level(3));
+        let known = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| call.customer.clone());
+        if customer.is_some() && known != task.customer {
+            let name = task.customer.as_ref().map(ToString::to_string);
+            self.event("call.customer", id, [("customer", Value::from(name))]);
+        }
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            if let Some(customer) = &customer {
+                set_call_customer(call, &site, customer);
+            }
+            call.client = client.cloned().or_else(|| call.client.take());
+            call.task = Some(CallTask {
+                time_zones: task.lead.time_zones.clone(),
+                id: task.id,
+                campaign: task.campaign.clone(),
+                number,
+                agent: agent.clone(),
+                is_paced,
+                is_preview: false,
+                fate: None,
+                day: 0,
+                queue: queue.cloned(),
+            });
+        }
+        let to = self
+            .state
+            .calls
+            .get(&id)
+            .map(|call| call.to.clone())
+            .unwrap_or_default();
+        let target = DialTarget {
+            to: &to,
+            trunk: spec.and_then(|spec| spec.trunk.as_ref()),
+            refunds: task.refunds,
+        };
+        self.begin_auto_dial(id, task.id.0, target);
+        self.campaign_row_mut(&key).hold = None;
+        if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {
+            self.count_dial(&key, id, today);
+        }
+        self.write_task(rows, Some(&before), task);
+    }
+}

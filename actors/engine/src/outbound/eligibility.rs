@@ -1,0 +1,336 @@
+//! The one check before any campaign contacts anybody: do-not-call, attempts, calling hours, routes and spending limits.
+
+use strowger_model::breaker::CallProvider;
+use strowger_model::breaker::dial::{DialHold, HoldCause};
+use strowger_model::call::Caller;
+use strowger_model::command::Rejection;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{CampaignName, Extension, TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
+use strowger_model::pbx::dial_plan::{Destination, outbound_route};
+use strowger_model::ports::Rows;
+use strowger_model::security::spending::Limit;
+use strowger_model::site::{CampaignSpec, DiallingMode, Site};
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+use crate::breaker::admission::DialTarget;
+use crate::outbound::attempt_caps::PersonHistory;
+use crate::outbound::call_list::campaign_of;
+use crate::outbound::lanes::DialCursor;
+
+/// How a customer is to be contacted.
+#[derive(Clone, Copy)]
+pub(crate) enum Outreach<'a> {
+    /// By the agent at this extension.
+    Agent(&'a TenantKey<Extension>),
+    /// The same on request. The call waits for `cps_out` instead of being refused.
+    Requested(&'a TenantKey<Extension>),
+    /// By a call without an agent.
+    Call,
+    /// By a message.
+    Text,
+}
+
+/// A task that is eligible now.
+pub(crate) struct EligibleTask {
+    pub(crate) task: Task,
+    /// The one of its numbers to dial.
+    pub(crate) number: E164,
+    /// That number as a phone would dial it.
+    pub(crate) to: String,
+    /// An earlier call was abandoned, so a surplus call is not allowed.
+    pub(crate) needs_agent: bool,
+}
+
+/// The next step with a task that is due.
+enum Verdict {
+    /// Call this number, as the agent's phone would dial it.
+    Call(String),
+    /// Look at it again then, for this reason.
+    Later(TimeMs, &'static str),
+    /// It has ended, for this reason.
+    Over(TaskState, &'static str),
+    /// Nobody can be called for the campaign now.
+    Stop(Rejection),
+    /// Its trunks or its bot are unavailable.
+    Held(DialHold),
+}
+
+impl Engine {
+    /// The first eligible task of a campaign. Those before it are deferred, or end.
+    pub(crate) fn next_eligible_task(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, name): &TenantKey<CampaignName>,
+        how: Outreach<'_>,
+    ) -> Result<EligibleTask, Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let spec = campaign_of(&site, name)?;
+        let nobody = || Rejection::NobodyDue(format!("no task of campaign {name} is due"));
+        if !self.is_campaign_active(&site, name, spec) {
+            return Err(nobody());
+        }
+        let mut cursor = DialCursor::default();
+        for _ in 0..limits::TASKS_LOOKED_AT {
+            let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
+            if let Some(task) = read_task(rows, tenant, next.ok_or_else(nobody)?)
+                && let Some(found) = self.check_eligibility(rows, (&*site, spec), task, how)?
+            {
+                return Ok(found);
+            }
+        }
+        Err(nobody())
+    }
+
+    /// Returns a task if it can be called now. Otherwise it is put off, or ends.
+    pub(crate) fn check_eligibility(
+        &mut self,
+        rows: &mut dyn Rows,
+        (site, spec): (&Site, &CampaignSpec),
+        before: Task,
+        how: Outreach<'_>,
+    ) -> Result<Option<EligibleTask>, Rejection> {
+        if self.is_list_inactive(&before) {
+            return Ok(None);
+        }
+        let mut task = before.clone();
+        let customer = task.customer.as_ref().filter(|_| task.is_main_number);
+        let customer = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+        let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
+        task.number = main.unwrap_or(task.number);
+        let history = self.person_history(rows, &task);
+        let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
+            Some((state, why)) => (task.number, Verdict::Over(state, why)),
+            None => self.choose_number((site, spec), (&task, &history), how),
+        };
+        match verdict {
+            Verdict::Call(to) => {
+                if task != before {
+                    self.write_task(rows, Some(&before), task.clone());
+                }
+                let needs_agent = spec.pace == DiallingMode::Predictive && history.was_abandoned;
+                return Ok(Some(EligibleTask {
+                    task,
+                    number,
+                    to,
+                    needs_agent,
+                }));
+            }
+            Verdict::Later(at, why) => {
+                task.due = at;
+                why.clone_into(&mut task.note);
+            }
+            Verdict::Over(state, why) => {
+                let kind = format!("task.{}", state.as_str());
+                task.state = state;
+                why.clone_into(&mut task.note);
+                self.task_event(&kind, &task, None);
+            }
+            Verdict::Stop(refusal) => return Err(refusal),
+            Verdict::Held(hold) => {
+                let key = (site.tenant.clone(), task.campaign.clone());
+                self.campaign_row_mut(&key).hold = Some(hold.clone());
+                let is_route_down = matches!(
+                    (&hold.provider, &hold.cause),
+                    (
+                        CallProvider::Trunk(_),
+                        HoldCause::Open(_) | HoldCause::Disabled
+                    )
+                );
+                if !(is_route_down && spec.trunk.is_none() && self.has_healthy_route(site)) {
+                    let breaker = self.state.breakers.get(&(key.0, hold.provider.clone()));
+                    if task.agent.is_none() && breaker.is_some_and(|row| row.run_status().is_some())
+                    {
+                        // The run may be a block of dead numbers, so the next probe skips ahead.
+                        task.due = self.state.meta.now;
+                        self.write_task(rows, Some(&before), task);
+                    }
+                    return Err(Rejection::DialHeld(hold));
+                }
+                // It stays due, behind the tasks that another route may serve.
+                if task.agent.is_none() {
+                    task.due = self.state.meta.now;
+                }
+            }
+        }
+        self.write_task(rows, Some(&before), task);
+        Ok(None)
+    }
+
+    /// Why a task ends instead of being dialled.
+    fn exclusion(
+        &self,
+        rows: &dyn Rows,
+        (site, spec): (&Site, &CampaignSpec),
+        task: &Task,
+    ) -> Option<(TaskState, &'static str)> {
+        let is_blocked = |number| is_do_not_call(rows, site, &task.campaign, number);
+        if task.known_numbers().into_iter().any(is_blocked) {
+            return Some((TaskState::Never, "the number is among the opt-outs"));
+        }
+        if task.tries >= spec.attempts || task.attempts.len() >= limits::TASK_ATTEMPTS {
+            return Some((TaskState::Done, "called as often as the campaign allows"));
+        }
+        self.agentless_exclusion(rows, (site, spec), task)
+    }
+
+    /// The first number of the rotation that need not wait, or else the one whose wait ends first. Messages go to the
+    /// primary number.
+    fn choose_number(
+        &self,
+        campaign: (&Site, &CampaignSpec),
+        (task, history): (&Task, &PersonHistory),
+        how: Outreach<'_>,
+    ) -> (E164, Verdict) {
+        let judge = |number| (number, self.verdict(campaign, (task, history), number, how));
+        let rotation = task
+            .dial_order(campaign.1)
+            .into_iter()
+            .filter(|_| !matches!(how, Outreach::Text));
+        let best = rotation
+            .map(judge)
+            .min_by_key(|(_, verdict)| match verdict {
+                Verdict::Later(at, _) => Some(*at),
+                Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
+            });
+        best.unwrap_or_else(|| judge(task.number))
+    }
+
+    fn verdict(
+        &self,
+        (site, spec): (&Site, &CampaignSpec),
+        (task, history): (&Task, &PersonHistory),
+        number: E164,
+        how: Outreach<'_>,
+    ) -> Verdict {
+        if let Some(opens) = self.calling_hours_open_at(site, spec, number, &task.lead.time_zones) {
+            return Verdict::Later(opens, "outside the hours of the campaign");
+        }
+        if let Some((at, why)) = history.deferral((site, spec), self.state.meta.now) {
+            return Verdict::Later(at, why);
+        }
+        let verdict = self.way_to_customer((site, spec), number, how);
+        let (Verdict::Call(to), false) = (&verdict, matches!(how, Outreach::Text)) else {
+            return verdict;
+        };
+        let target = DialTarget {
+            to,
+            trunk: spec.trunk.as_ref(),
+            refunds: task.refunds,
+        };
+        self.bot_hold(site, &spec.content)
+            .or_else(|| self.dial_hold(site, target))
+            .filter(|hold| hold.cause != HoldCause::Paced || !matches!(how, Outreach::Requested(_)))
+            .map_or(verdict, Verdict::Held)
+    }
+
+    /// How the agent's phone would dial the number of a task, unless a limit refuses that.
+    fn way_to_customer(
+        &self,
+        (site, spec): (&Site, &CampaignSpec),
+        number: E164,
+        how: Outreach<'_>,
+    ) -> Verdict {
+        let station = match how {
+            Outreach::Agent(station) | Outreach::Requested(station) => Some(station),
+            Outreach::Call => None,
+            Outreach::Text => return self.message_verdict((site, spec), number),
+        };
+        if let Err(refusal) = self.admit_campaign_call() {
+            return Verdict::Stop(refusal);
+        }
+        let (tenant, extension) = (&site.tenant, station.map(|station| &station.1));
+        let party = Caller {
+            number: number.to_string(),
+            e164: Some(number),
+            ..Caller::default()
+        };
+        let from = extension.cloned().map(Caller::from_extension);
+        let way = self.callback_dial_string(tenant, &party).and_then(|to| {
+            let leads_out = from.as_ref().is_none_or(|from| {
+                matches!(
+                    self.route_dialled(tenant, from, &to),
+                    Destination::Trunk { .. }
+                )
+            });
+            let (rule, beyond) = outbound_route(site, &to).filter(|_| leads_out)?;
+            let is_named = |trunk: &TrunkName| rule.trunks.iter().any(|one| one.what == *trunk);
+            let is_way = spec.trunk.as_ref().is_none_or(is_named);
+            is_way.then_some((to, beyond))
+        });
+        let later = self.state.meta.now.plus(limits::TASK_REST_MS);
+        let Some((to, beyond)) = way else {
+            return Verdict::Later(
+                later,
+                "no route of the site leads to the number, or it is closed",
+            );
+        };
+        let client = site.client_of_campaign(spec);
+        match self.predict_limit_for(tenant, (extension, client), &beyond) {
+            Some((_, Limit::Numbers)) => Verdict::Later(later, "the number is closed in the site"),
+            Some((_, Limit::Price)) => {
+                Verdict::Later(later, "no [[rate]] of the site says what the call costs")
+            }
+            Some((payer, limit)) => Verdict::Stop(Rejection::Conflict(format!(
+                "{payer} {}",
+                limit.description()
+            ))),
+            None => match station {
+                Some(station) if !self.is_below_outbound_limit(station) => {
+                    let extension = &station.1;
+                    let what = format!("extension {extension} has as many calls outside as it may");
+                    Verdict::Stop(Rejection::Conflict(what))
+                }
+                Some(_) if spec.pace != DiallingMode::Predictive => Verdict::Call(to),
+                Some(_) | None => self.trunk_verdict((site, spec), to),
+            },
+        }
+    }
+
+    fn message_verdict(&self, campaign: (&Site, &CampaignSpec), number: E164) -> Verdict {
+        match self.message_limit(campaign, number) {
+            None => Verdict::Call(number.to_string()),
+            Some(Limit::Numbers) => {
+                Verdict::Over(TaskState::Done, "not sent: the destination is barred")
+            }
+            Some(limit) => Verdict::Stop(Rejection::Conflict(format!(
+                "the client's `{}` allows no further message",
+                limit.as_str()
+            ))),
+        }
+    }
+
+    /// Holds a call back unless a trunk would take it now, so that congestion does not use up the call list.
+    fn trunk_verdict(&self, (site, spec): (&Site, &CampaignSpec), to: String) -> Verdict {
+        let mut is_temporary = false;
+        let (trunks, number) = outbound_route(site, &to)
+            .map(|(rule, number)| (rule.trunks.clone(), number))
+            .unwrap_or_default();
+        for choice in trunks {
+            if spec.trunk.as_ref().is_some_and(|only| *only != choice.what) {
+                continue;
+            }
+            let trunk = (site.tenant.clone(), choice.what);
+            let is_off = self.state.trunks.get(&trunk).is_some_and(|row| row.is_off);
+            match self.trunk_limit(&trunk, &number) {
+                None if !is_off && self.has_trunk_capacity(site, &trunk) => {
+                    return Verdict::Call(to);
+                }
+                Some(Limit::Numbers | Limit::Price) => {}
+                None | Some(_) => is_temporary = true,
+            }
+        }
+        if is_temporary {
+            let what = "the campaign's trunks are full, disabled or at a spending limit";
+            return Verdict::Stop(Rejection::Conflict(what.to_owned()));
+        }
+        Verdict::Later(
+            self.state.meta.now.plus(limits::TASK_REST_MS),
+            "the trunk's limits bar the number",
+        )
+    }
+}

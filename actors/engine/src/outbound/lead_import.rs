@@ -1,0 +1,534 @@
+//! Loads leads into a list. Each row is compared with all tasks of the campaign, whichever list they are on.
+//!
+//! Invariants: a person gets no second open lead; a finished one comes back only with `recycle`; a DNC mark or a
+//! finished status closes the person's open lead; a row never changes the name or numbers that another list has.
+
+use strowger_model::command::{LeadAction, LeadBatch, LeadsImported, NewLead, Rejection};
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::ids::{ListId, TaskId, TenantId};
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::lead::{Lead, LeadClosure, is_heading};
+use strowger_model::outbound::lead_id::IdMatch;
+use strowger_model::outbound::list::DEFAULT_LIST;
+use strowger_model::outbound::recipient::{EMAIL, address_key};
+use strowger_model::outbound::task::{
+    NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_by_index,
+};
+use strowger_model::ports::Rows;
+use strowger_model::site::Site;
+
+use crate::Engine;
+use crate::outbound::call_list::{PlannedTask, campaign_of, number_of};
+
+const MARKED: &str = "marked do-not-call in a lead file";
+const AMBIGUOUS: &str = "a finished lead has this ID with another number, and may be the same person; if it is not, \
+    give the row another ID or none";
+const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and name; add the number";
+const SHARED_ID: &str =
+    "no valid phone number, and several leads have this ID; add the number or the full name";
+
+/// What became of one row.
+enum RowResult {
+    Added(TaskId),
+    Open(TaskId, Option<ListId>),
+    Skipped,
+    Finished,
+    DoNotCall,
+    Rejected(&'static str),
+}
+
+/// What else the user is told about a row.
+#[derive(Default)]
+struct RowNotes {
+    is_updated: bool,
+    is_ambiguous: bool,
+}
+
+impl Engine {
+    pub(crate) fn import_leads(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        mut batch: LeadBatch,
+    ) -> Result<LeadsImported, Rejection> {
+        let site = self.site(tenant).cloned();
+        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        campaign_of(&site, &batch.campaign)?;
+        if batch.leads.len() > limits::TASKS_PER_COMMAND {
+            return Err(Rejection::Unreadable);
+        }
+        let list = Some(self.open_list(tenant, &batch).map_err(Rejection::List)?);
+        let mut done = LeadsImported::default();
+        for (index, mut new) in (0u64..).zip(std::mem::take(&mut batch.leads)) {
+            new.task.campaign = batch.campaign.clone();
+            new.lead.list = list;
+            let mut notes = RowNotes::default();
+            match self.import_lead(rows, &site, &batch, new, &mut notes) {
+                Ok(RowResult::Added(id)) => (done.made, done.task) = (done.made + 1, Some(id)),
+                Ok(RowResult::Open(id, on)) => {
+                    (done.known, done.task) = (done.known + 1, Some(id));
+                    done.elsewhere += u64::from(on != list);
+                }
+                Ok(RowResult::Skipped) => done.skipped += 1,
+                Ok(RowResult::Finished) => done.finished += 1,
+                Ok(RowResult::DoNotCall) => done.dnc.push(index),
+                Ok(RowResult::Rejected(why)) => done.refused.push((index, why.to_owned())),
+                Err(refusal) => done.refused.push((index, refusal.to_string())),
+            }
+            done.updated += u64::from(notes.is_updated);
+            done.ambiguous.extend(notes.is_ambiguous.then_some(index));
+        }
+        if done.made > 0 {
+            let fields = [
+                ("made", Value::from(done.made)),
+                ("known", done.known.into()),
+                ("by_rule", Value::from(None::<&str>)),
+            ];
+            self.campaign_event("campaign.listed", tenant, &batch.campaign, fields);
+        }
+        Ok(done)
+    }
+
+    fn import_lead(
+        &mut self,
+        rows: &mut dyn Rows,
+        site: &Site,
+        batch: &LeadBatch,
+        new: NewLead,
+        notes: &mut RowNotes,
+    ) -> Result<RowResult, Rejection> {
+        let (tenant, action, mut wish) = (&site.tenant, new.action, new.task);
+        wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
+        let address = wish
+            .data
+            .values
+            .get(EMAIL)
+            .and_then(|text| address_key(text));
+        if action != LeadAction::Dial
+            && number_of(rows, tenant, &wish, address).is_err()
+            && let Err(why) = self.complete_by_id(rows, tenant, &new.lead, &mut wish)
+        {
+            return Ok(RowResult::Rejected(why));
+        }
+        let further = new.lead.alternates.iter().chain(&new.lead.other_numbers);
+        let mut recipients = wish
+            .number
+            .into_iter()
+            .chain(address)
+            .chain(further.copied());
+        let is_open = action == LeadAction::Dial
+            && !recipients.any(|key| is_do_not_call(rows, site, &batch.campaign, key));
+        let planned = if is_open {
+            self.plan_task(rows, tenant, wish)?
+        } else {
+            PlannedTask {
+                number: number_of(rows, tenant, &wish, address)?,
+                due: self.state.meta.now,
+                consent: String::new(),
+                wish,
+            }
+        };
+        let mut task = self.build_task(tenant, planned);
+        task.lead = new.lead;
+        let marked = task.known_numbers();
+        let (mut same, mut others): (Vec<Task>, Vec<Task>) = task
+            .related_tasks(rows)
+            .into_iter()
+            .partition(|other| task.is_same_lead(other));
+        drop_shared_numbers(&mut task, &others);
+        let is_identified = same.iter().any(|other| task.has_same_id(other));
+        others.retain(|other| {
+            !is_identified
+                && task.lead.id_match(&other.lead) == IdMatch::Ambiguous
+                && task.data.appointment == other.data.appointment
+        });
+        for other in same.iter_mut().chain(&mut others) {
+            self.renew_suppression(rows, other);
+        }
+        notes.is_ambiguous =
+            action != LeadAction::Dial && others.iter().any(|other| other.state.is_open());
+        let forbids =
+            |other: &Task| other.state == TaskState::Never || stays_closed(other, batch.recycle);
+        if is_open && same.is_empty() && others.iter().any(forbids) {
+            return Ok(RowResult::Rejected(AMBIGUOUS));
+        }
+        match action {
+            LeadAction::Dial if is_open => {
+                return Ok(self.add_open_lead(rows, site, task, same, batch.recycle, notes));
+            }
+            LeadAction::Dial => {}
+            LeadAction::Finish => {
+                self.add_finished_lead(rows, task, &same);
+                return Ok(RowResult::Finished);
+            }
+            LeadAction::DoNotCall | LeadAction::Suppress => {
+                let own = same.iter().filter(|other| task.has_same_id(other));
+                let list = (tenant, batch.dnc_list.as_ref());
+                let shared = own
+                    .clone()
+                    .flat_map(|other| &other.lead.memberships)
+                    .flat_map(|one| &one.numbers);
+                for number in own
+                    .flat_map(Task::numbers)
+                    .chain(shared.copied())
+                    .chain(marked)
+                    .chain(address)
+                {
+                    self.add_to_dnc(rows, list, number, (MARKED.to_owned(), None));
+                }
+            }
+        }
+        for other in &same {
+            self.block_lead(rows, other.id, &task, action != LeadAction::Dial);
+        }
+        // A named list keeps the rows that the DNC list blocks, so that its export accounts for them.
+        let is_kept = action == LeadAction::DoNotCall
+            || action == LeadAction::Dial && batch.list != DEFAULT_LIST;
+        if same.is_empty() && is_kept {
+            task.state = TaskState::Never;
+            self.insert_task(rows, task);
+        }
+        Ok(RowResult::DoNotCall)
+    }
+
+    /// Gives a row without a number the recipient of the lead with its ID, if it has an ID.
+    fn complete_by_id(
+        &self,
+        rows: &dyn Rows,
+        tenant: &TenantId,
+        row: &Lead,
+        wish: &mut NewTask,
+    ) -> Result<(), &'static str> {
+        let Some(hash) = row.id_hash else {
+            return Ok(());
+        };
+        let prefix = keys::by_external_id(tenant, &wish.campaign, hash);
+        let mut found = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        found.retain(|one| self.is_current_custody(tenant, &one.campaign, one.id.0));
+        let task = identify(row, &found)?.clone();
+        (wish.number, wish.customer, wish.data) = (Some(task.number), task.customer, task.data);
+        Ok(())
+    }
+
+    /// Notes that a file still names a finished lead. The retention of its calls is unaffected.
+    fn renew_suppression(&mut self, rows: &mut dyn Rows, task: &mut Task) {
+        let since = task
+            .lead
+            .renewed_at
+            .map_or(task.changed_at, |at| at.max(task.changed_at));
+        if task.is_finished() && self.retention_age(None, since) > limits::LEAD_RENEWAL_MS {
+            let before = task.clone();
+            task.lead.renewed_at = Some(self.state.meta.now);
+            self.store_task(rows, Some(&before), task);
+        }
+    }
+
+    /// `same` has the person's tasks, newest first.
+    fn add_open_lead(
+        &mut self,
+        rows: &mut dyn Rows,
+        site: &Site,
+        task: Task,
+        mut same: Vec<Task>,
+        recycle: bool,
+        notes: &mut RowNotes,
+    ) -> RowResult {
+        for other in &mut same {
+            // The sweep of an ended list may not have reached it yet.
+            if other.is_waiting()
+                && self
+                    .list_of(other)
+                    .is_some_and(|list| list.has_ended(self.state.meta.now))
+            {
+                self.settle_lead(rows, other);
+                if let Some(stored) = read_task(rows, &site.tenant, other.id) {
+                    *other = stored;
+                }
+            }
+        }
+        let is_blocked = |other: &Task| {
+            let mut numbers = other.known_numbers().into_iter();
+            other.state == TaskState::Never
+                && numbers.any(|number| is_do_not_call(rows, site, &task.campaign, number))
+        };
+        if same.iter().any(is_blocked) {
+            return RowResult::DoNotCall;
+        }
+        // An appointment gets one reminder, however often it is imported.
+        let is_open = |other: &&Task| {
+            other.state.is_open() || other.data.appointment.is_some() && !other.is_last
+        };
+        let open = same.iter().filter(is_open);
+        if let Some(open) = open.min_by_key(|other| !task.has_same_id(other)) {
+            notes.is_updated = self.update_lead(rows, open, &task, &same);
+            return RowResult::Open(open.id, open.lead.list);
+        }
+        if let Some(finished) = same.iter().find(|other| stays_closed(other, recycle)) {
+            notes.is_updated = self.update_lead(rows, finished, &task, &same);
+            return RowResult::Skipped;
+        }
+        RowResult::Added(self.insert_task(rows, task))
+    }
+
+    /// Adds a stored lead to the row's list, or updates its row there. Only the same ID can correct its numbers.
+    /// True if an existing row has changed.
+    fn update_lead(
+        &mut self,
+        rows: &mut dyn Rows,
+        before: &Task,
+        row: &Task,
+        same: &[Task],
+    ) -> bool {
+        if !self.is_current_custody(&before.tenant, &before.campaign, before.id.0) {
+            return false;
+        }
+        let mut task = before.clone();
+        if task.lead.list.is_some() {
+            add_membership(&mut task, row, same);
+            task = task.on_list(row.lead.list);
+        }
+        let stored = task.to_membership();
+        let has_same_id = task.lead.list == row.lead.list && row.has_same_id(before);
+        if has_same_id {
+            correct_numbers(&mut task, row, same);
+        }
+        let is_promoted = row.lead.is_priority && task.is_waiting();
+        if is_promoted {
+            (task.due, task.agent, task.lead.is_priority) = (row.due, row.agent.clone(), true);
+            task.lead.list = row.lead.list;
+        }
+        if (has_same_id || is_promoted) && task.state.is_open() {
+            let (mut lead, list) = (task.lead.clone(), task.list_key());
+            merge_details(&mut lead, &row.lead);
+            if lead.text_bytes() <= limits::LEAD_BYTES
+                && let Some(list) = list.and_then(|key| self.state.lead_lists.get_mut(&key))
+                && list
+                    .add_columns(lead.columns.iter().map(|(heading, _)| heading))
+                    .is_ok()
+            {
+                task.lead = lead;
+                task.data.values.extend(row.data.values.clone());
+            }
+        }
+        let is_updated = task.to_membership() != stored;
+        if !is_promoted && task.lead.list != before.lead.list {
+            task = task.on_list(before.lead.list);
+            task.is_main_number = before.is_main_number;
+        }
+        if task != *before {
+            self.write_task(rows, Some(before), task);
+        }
+        is_updated
+    }
+
+    /// Copies a closing row's status into the status column of each of the lead's lists.
+    fn copy_status(&self, task: &mut Task, row: &Lead) {
+        if row.status.is_empty() {
+            return;
+        }
+        let is_status = |heading: &&String| {
+            is_heading(heading, "status")
+                || row
+                    .columns
+                    .iter()
+                    .any(|(own, value)| *value == row.status && is_heading(heading, own))
+        };
+        let shared = task
+            .lead
+            .memberships
+            .iter_mut()
+            .map(|one| (one.list, &mut one.columns));
+        for (id, columns) in shared.chain(task.lead.list.zip(Some(&mut task.lead.columns))) {
+            let key = (task.tenant.clone(), task.campaign.clone(), id);
+            let Some(list) = self.state.lead_lists.get(&key) else {
+                continue;
+            };
+            for heading in list.columns.iter().filter(is_status) {
+                set_column(columns, heading, &row.status);
+            }
+        }
+    }
+
+    fn add_finished_lead(&mut self, rows: &mut dyn Rows, mut row: Task, same: &[Task]) {
+        let finish = |task: &mut Task| {
+            (task.is_last, task.lead.closed) = (true, Some(LeadClosure::FileStatus));
+            "finished by its status in a lead file".clone_into(&mut task.note);
+            if task.is_waiting() {
+                task.state = TaskState::Done;
+            }
+        };
+        // A call that was promised for a case is still made.
+        let same: Vec<&Task> = same.iter().filter(|task| task.case.is_none()).collect();
+        for before in &same {
+            let is_known = before.lead.closed == Some(LeadClosure::FileStatus);
+            let is_recycled =
+                before.lead.is_status_recycled && before.lead.status == row.lead.status;
+            if is_recycled || before.state == TaskState::Never {
+                continue;
+            }
+            let mut task = (*before).clone();
+            if task.lead.list.is_some() || !is_known {
+                task.lead.status.clone_from(&row.lead.status);
+            }
+            finish(&mut task);
+            self.copy_status(&mut task, &row.lead);
+            task.remember_numbers(row.known_numbers());
+            if before.is_waiting() {
+                self.task_event("task.done", &task, None);
+            }
+            if task != **before {
+                self.write_task(rows, Some(before), task);
+            }
+        }
+        if same.is_empty() {
+            finish(&mut row);
+            self.insert_task(rows, row);
+        }
+    }
+
+    /// Closes a lead as do-not-call, even if it is finished or lacks the blocked number.
+    fn block_lead(&mut self, rows: &mut dyn Rows, id: TaskId, row: &Task, is_marked: bool) {
+        let Some(before) = read_task(rows, &row.tenant, id) else {
+            return;
+        };
+        let mut task = before.clone();
+        if is_marked {
+            self.copy_status(&mut task, &row.lead);
+        }
+        if task.state != TaskState::Never {
+            task.state = TaskState::Never;
+            task.remember_numbers(row.known_numbers());
+            self.task_event("task.never", &task, before.call());
+        }
+        if task != before {
+            self.write_task(rows, Some(&before), task);
+        }
+    }
+}
+
+/// An alternate number that several leads share is dialled for the first only.
+fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
+    let others = others
+        .iter()
+        .filter(|other| other.data.has_same_purpose(&task.data));
+    let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
+    for numbers in [&mut task.lead.alternates, &mut task.lead.other_numbers] {
+        numbers.retain(|number| !taken.contains(number));
+    }
+}
+
+/// Takes a row's numbers, except those of somebody else's lead. A lead that is left without any is closed.
+fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
+    let known = task.known_numbers();
+    let others = same
+        .iter()
+        .filter(|other| other.id != task.id && !row.has_same_id(other));
+    let taken: Vec<E164> = others.flat_map(Task::known_numbers).collect();
+    let mut numbers = row.numbers();
+    numbers.retain(|number| known.contains(number) || !taken.contains(number));
+    let current = task.numbers();
+    if numbers.len() == current.len() && numbers.iter().all(|number| current.contains(number)) {
+        return;
+    }
+    if let Some((primary, alternates)) = numbers.split_first() {
+        (task.number, task.is_main_number) = (*primary, row.is_main_number);
+        (task.lead.alternates, task.lead.other_numbers) = (alternates.to_vec(), Vec::new());
+        task.remember_numbers(known);
+    } else if task.is_waiting() && task.lead.memberships.is_empty() {
+        (task.state, task.is_last) = (TaskState::Done, true);
+        "its corrected number belongs to another lead".clone_into(&mut task.note);
+    }
+}
+
+/// `recycle` does not override a status, which may be from another row of the same file.
+fn stays_closed(task: &Task, recycle: bool) -> bool {
+    task.is_finished()
+        && (!recycle
+            || task.lead.closed == Some(LeadClosure::FileStatus) && task.lead.list.is_some())
+}
+
+/// The lead that a row without a number refers to, among those with its ID.
+fn identify<'t>(row: &Lead, found: &'t [Task]) -> Result<&'t Task, &'static str> {
+    let best = found
+        .iter()
+        .map(|one| row.id_match(&one.lead))
+        .max()
+        .filter(|best| *best != IdMatch::Different);
+    let mut candidates = found
+        .iter()
+        .filter(|one| Some(row.id_match(&one.lead)) == best);
+    let first = candidates.next().ok_or(UNKNOWN_ID)?;
+    candidates
+        .all(|one| first.has_same_id(one))
+        .then_some(first)
+        .ok_or(SHARED_ID)
+}
+
+/// Puts an open lead on the row's list too, without the numbers of other leads. At the limit, it leaves its oldest list.
+fn add_membership(task: &mut Task, row: &Task, same: &[Task]) {
+    let is_member = task.lead.list == row.lead.list
+        || task
+            .lead
+            .memberships
+            .iter()
+            .any(|one| Some(one.list) == row.lead.list);
+    if is_member || !task.state.is_open() {
+        return;
+    }
+    let Some(mut added) = row.to_membership() else {
+        return;
+    };
+    let known = task.known_numbers();
+    let taken: Vec<E164> = same.iter().flat_map(Task::known_numbers).collect();
+    added
+        .numbers
+        .retain(|number| known.contains(number) || !taken.contains(number));
+    let lead = &mut task.lead;
+    lead.memberships.sort_by_key(|one| one.list);
+    if lead.memberships.len() >= limits::LEAD_MEMBERSHIPS {
+        lead.memberships.remove(0);
+    }
+    // A known time zone restricts the calling hours on either list.
+    if added.time_zones.is_empty() {
+        added.time_zones.clone_from(&lead.time_zones);
+    } else if lead.time_zones.is_empty() {
+        lead.time_zones.clone_from(&added.time_zones);
+    }
+    lead.memberships.push(added);
+    merge_emails(lead, &row.lead);
+}
+
+fn set_column(columns: &mut Vec<(String, String)>, heading: &str, value: &str) {
+    match columns.iter_mut().find(|(own, _)| own == heading) {
+        Some((_, own)) => value.clone_into(own),
+        None => columns.push((heading.to_owned(), value.to_owned())),
+    }
+}
+
+fn merge_emails(lead: &mut Lead, row: &Lead) {
+    for address in &row.emails {
+        if !lead.emails.contains(address) {
+            lead.emails.push(address.clone());
+        }
+    }
+}
+
+/// Values that the newer row lacks are kept.
+fn merge_details(lead: &mut Lead, row: &Lead) {
+    for (heading, value) in &row.columns {
+        set_column(&mut lead.columns, heading, value);
+    }
+    merge_emails(lead, row);
+    if !row.time_zones.is_empty() {
+        lead.time_zones.clone_from(&row.time_zones);
+    }
+    if !row.name.is_empty() {
+        lead.name.clone_from(&row.name);
+    }
+    if lead.id_hash.is_none() {
+        lead.external_id.clone_from(&row.external_id);
+        lead.id_hash = row.id_hash;
+    }
+}

@@ -1,0 +1,388 @@
+//! Managing lead lists. Settings change only the list's row. Recycling, expiry, deletion and reassignment visit the
+//! leads in bounded steps, whose cursor is replicated, so they continue after a failover.
+
+use strowger_model::command::{LeadBatch, ListChange, ListExpiry, ListSettings, Rejection};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{ListId, TenantId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::outbound::lead::LeadClosure;
+use strowger_model::outbound::list::{
+    LeadList, ListError, ListKey, ListSweep, RecycleFilter, SweepAction,
+};
+use strowger_model::outbound::recipient::EMAIL;
+use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, keys, read_task};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::time::TimeMs;
+use strowger_state::tables::acd::TASK;
+
+use crate::Engine;
+
+impl Engine {
+    /// Finds or creates the list of a batch, and applies the batch's settings and headings.
+    pub(crate) fn open_list(
+        &mut self,
+        tenant: &TenantId,
+        batch: &LeadBatch,
+    ) -> Result<ListId, ListError> {
+        let now = self.state.meta.now;
+        let known = self
+            .list_named(tenant, &batch.campaign, &batch.list)
+            .cloned();
+        let is_new = known.is_none();
+        if is_new && self.lists_of(tenant, &batch.campaign).count() >= limits::LISTS_PER_CAMPAIGN {
+            return Err(ListError::TooManyLists);
+        }
+        let mut list = known.unwrap_or_else(|| {
+            let key = (
+                tenant.clone(),
+                batch.campaign.clone(),
+                ListId(self.mint_id()),
+            );
+            LeadList::new(key, batch.list.clone(), now)
+        });
+        let is_changed = configure(&mut list, batch.settings, now);
+        if list.has_ended(now) {
+            return Err(ListError::Expired(list.name));
+        }
+        list.add_columns(&batch.columns)?;
+        if is_new || is_changed {
+            self.list_event(&list, if is_new { "created" } else { "updated" });
+        }
+        if is_changed && !is_new {
+            self.request_reassign(&mut list);
+        }
+        let id = list.id;
+        list.revision += 1;
+        self.state.lead_lists.insert(list);
+        Ok(id)
+    }
+
+    pub(crate) fn change_list(
+        &mut self,
+        key: &ListKey,
+        change: ListChange,
+    ) -> Result<(), Rejection> {
+        let now = self.state.meta.now;
+        let list = self.state.lead_lists.get(key).cloned();
+        let mut list = list.ok_or_else(|| Rejection::NotFound(key.2.to_string()))?;
+        // A reassignment yields to the user's operation, and restarts afterwards.
+        list.needs_reassign |= list
+            .sweep
+            .take_if(|sweep| sweep.action == SweepAction::Reassign)
+            .is_some();
+        let start = |action| {
+            Some(ListSweep {
+                action,
+                after: None,
+            })
+        };
+        match change {
+            ListChange::Delete if list.is_deleted() => {}
+            ListChange::Delete => list.sweep = start(SweepAction::Delete),
+            ListChange::Set(settings) if !list.is_deleted() => {
+                if configure(&mut list, settings, now) {
+                    self.list_event(&list, "updated");
+                    self.request_reassign(&mut list);
+                }
+            }
+            ListChange::Recycle(filter) if list.sweep.is_none() => {
+                if list.has_ended(now) {
+                    return Err(Rejection::List(ListError::Expired(list.name)));
+                }
+                (list.recycled, list.not_recycled) = (0, 0);
+                list.sweep = start(SweepAction::Recycle(filter));
+            }
+            ListChange::Set(_) | ListChange::Recycle(_) => {
+                return Err(Rejection::List(ListError::Busy(list.name)));
+            }
+        }
+        list.revision += 1;
+        self.state.lead_lists.insert(list);
+        self.state.batch.tasks.sweeps_lists = true;
+        Ok(())
+    }
+
+    fn request_reassign(&mut self, list: &mut LeadList) {
+        list.needs_reassign = self
+            .lists_of(&list.tenant, &list.campaign)
+            .any(|one| one.shared.tasks.remaining() > 0);
+        self.state.batch.tasks.sweeps_lists |= list.needs_reassign;
+    }
+
+    /// Cancels the previews of leads that were closed, or whose list is no longer active.
+    pub(crate) fn cancel_withdrawn_previews(&mut self, rows: &dyn Rows) {
+        let previews = self.state.calls.values().filter(|call| call.is_preview());
+        let withdrawn = previews.filter_map(|call| {
+            let task = read_task(rows, &call.tenant, call.task.as_ref()?.id)?;
+            (task.is_last || !task.state.is_open() || self.is_list_inactive(&task))
+                .then_some(call.id)
+        });
+        let withdrawn: Vec<_> = withdrawn.collect();
+        self.cancel_previews(|call| withdrawn.contains(&call.id));
+    }
+
+    /// Starts the sweeps that are due, and advances that of the smallest list, and a cap release, by one step.
+    pub(crate) fn sweep_lists(&mut self, rows: &mut dyn Rows) {
+        if !std::mem::take(&mut self.state.batch.tasks.sweeps_lists) {
+            return;
+        }
+        let due = self
+            .state
+            .lead_lists
+            .iter()
+            .filter_map(|(key, list)| Some((key.clone(), self.due_sweep(list)?)));
+        for (key, action) in due.collect::<Vec<_>>() {
+            if let Some(list) = self.state.lead_lists.get_mut(&key) {
+                list.needs_reassign &= action != SweepAction::Reassign;
+                list.sweep = Some(ListSweep {
+                    action,
+                    after: None,
+                });
+            }
+        }
+        let running = self
+            .state
+            .lead_lists
+            .values()
+            .filter(|list| list.sweep.is_some());
+        if let Some(key) = running
+            .min_by_key(|list| list.counts.tasks.total())
+            .map(LeadList::list_key)
+        {
+            self.step_sweep(rows, &key);
+        }
+        let is_releasing = self.step_cap_release(rows).is_some();
+        if is_releasing
+            || self
+                .state
+                .lead_lists
+                .values()
+                .any(|list| list.sweep.is_some() || list.needs_reassign)
+        {
+            // Aligned, so that steps from different causes share one deadline.
+            let step = limits::LIST_STEP_MS;
+            self.state.set_deadline(
+                TimeMs((self.state.meta.now.0 / step + 1) * step),
+                Deadline::LeadLists,
+            );
+        }
+    }
+
+    fn due_sweep(&self, list: &LeadList) -> Option<SweepAction> {
+        if list.sweep.is_some() {
+            return None;
+        }
+        let is_confirmed = !self.state.meta.clock.is_unconfirmed();
+        if is_confirmed && list.has_ended(self.state.meta.now) && !list.lanes.is_empty() {
+            return Some(SweepAction::Expire);
+        }
+        if list.needs_reassign {
+            return Some(SweepAction::Reassign);
+        }
+        let kept_ms = TASK.retention_ms(self, Some(&list.tenant), None);
+        (is_confirmed
+            && list.counts.tasks.remaining() + list.shared.tasks.remaining() == 0
+            && self.retention_age(None, list.changed_at) > kept_ms)
+            .then_some(SweepAction::Delete)
+    }
+
+    fn step_sweep(&mut self, rows: &mut dyn Rows, key: &ListKey) -> Option<()> {
+        let ListSweep { action, mut after } = self.state.lead_lists.get(key)?.sweep.clone()?;
+        let (tenant, id) = (&key.0, key.2);
+        let from = after.map(|position| keys::list_member(tenant, id, position));
+        let page = rows.scan(
+            Table::TaskIndex,
+            &keys::by_list(tenant, id),
+            from.as_deref(),
+            limits::LEADS_PER_STEP,
+        );
+        for position in page.iter().filter_map(|(row, _)| keys::position_of(row)) {
+            after = Some(position);
+            let Some(task) = read_task(rows, tenant, position.1) else {
+                continue;
+            };
+            match &action {
+                SweepAction::Recycle(filter) if is_selected(filter, &task) => {
+                    let is_reopened = self.recycle_lead(rows, &task);
+                    let list = self.state.lead_lists.get_mut(key)?;
+                    list.recycled += u64::from(is_reopened);
+                    list.not_recycled += u64::from(!is_reopened);
+                }
+                SweepAction::Expire | SweepAction::Reassign if task.is_waiting() => {
+                    self.settle_lead(rows, &task)
+                }
+                SweepAction::Delete if task.lead.memberships.is_empty() => {
+                    self.delete_lead(rows, &task)
+                }
+                SweepAction::Delete => self.remove_membership(rows, &task, id),
+                SweepAction::Recycle(_) | SweepAction::Expire | SweepAction::Reassign => {}
+            }
+        }
+        let list = self.state.lead_lists.get_mut(key)?;
+        if page.len() == limits::LEADS_PER_STEP {
+            list.sweep = Some(ListSweep { action, after });
+            return Some(());
+        }
+        list.sweep = None;
+        let (list, change) = match action {
+            SweepAction::Recycle(_) => (list.clone(), "recycled"),
+            SweepAction::Expire => (list.clone(), "expired"),
+            SweepAction::Delete => (self.state.lead_lists.remove(key)?, "deleted"),
+            SweepAction::Reassign => return Some(()),
+        };
+        self.list_event(&list, change);
+        Some(())
+    }
+
+    /// Moves a waiting lead to the list that should dial it, or closes it if all its lists have ended.
+    pub(super) fn settle_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
+        let task = before.clone().on_list(self.preferred_list(before));
+        if self
+            .list_of(&task)
+            .is_some_and(|list| list.has_ended(self.state.meta.now))
+        {
+            self.write_task(rows, Some(before), withdrawn(before));
+        } else if task.lead.list != before.lead.list {
+            self.write_task(rows, Some(before), task);
+        }
+    }
+
+    /// Takes a lead off one of its several lists.
+    fn remove_membership(&mut self, rows: &mut dyn Rows, before: &Task, list: ListId) {
+        let mut task = before.clone();
+        if task.lead.list == Some(list) {
+            let next = self.preferred_list(before).filter(|id| *id != list);
+            task = task.on_list(next.or(before.lead.memberships.first().map(|one| one.list)));
+        }
+        task.lead.memberships.retain(|one| one.list != list);
+        if task.is_attempted() || task.is_finished() {
+            task.remember_numbers(before.known_numbers());
+        }
+        self.write_task(rows, Some(before), task);
+    }
+
+    /// False if the person is on the DNC list, has an open or newer lead, or has had all calls that a task may have.
+    fn recycle_lead(&mut self, rows: &mut dyn Rows, before: &Task) -> bool {
+        let is_blocked = self.site(&before.tenant).is_none_or(|site| {
+            let mut numbers = before.known_numbers().into_iter();
+            numbers.any(|number| is_do_not_call(rows, site, &before.campaign, number))
+        });
+        let supersedes = |other: &Task| {
+            before.is_same_lead(other) && (other.id > before.id || other.state.is_open())
+        };
+        if is_blocked
+            || before.attempts.len() >= limits::TASK_ATTEMPTS
+            || before.related_tasks(rows).iter().any(supersedes)
+        {
+            return false;
+        }
+        let mut task = before.clone();
+        if task.dial_result() == Some(DialResult::InvalidNumber) {
+            task.lead.recycled_attempts = task.attempts.len();
+        }
+        task.lead.is_status_recycled |= task.lead.closed == Some(LeadClosure::FileStatus);
+        (task.is_last, task.agreed, task.agent, task.disputed) = (false, None, None, None);
+        task.reschedule(self.state.meta.now);
+        self.write_task(rows, Some(before), task);
+        true
+    }
+
+    /// A lead that was attempted or finished stays as a bare task, for proof and against a reimport.
+    fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
+        let mut task = withdrawn(before);
+        if task.is_attempted() || task.is_finished() || task.case.is_some() {
+            task.lead = task.lead.without_details();
+            task.lead.list = None;
+            if task.case.is_none() {
+                // Neither a late outcome nor a refund may reopen it.
+                task.is_last = true;
+                task.why.clear();
+                task.data.values.retain(|name, _| name == EMAIL);
+            }
+            return self.write_task(rows, Some(before), task);
+        }
+        self.writer(rows)
+            .delete(Table::Task, &keys::task(&task.tenant, task.id));
+        self.recount_lead(rows, Some(before), None);
+        if let Some(customer) = &task.customer {
+            self.mark_customer_dirty(&task.tenant, customer);
+        }
+        self.campaign_row_mut(&(task.tenant, task.campaign))
+            .counts
+            .remove(before);
+    }
+
+    fn list_event(&mut self, list: &LeadList, change: &str) {
+        let fields = [
+            ("list", Value::from(list.name.as_str())),
+            ("change", Value::from(change)),
+        ];
+        self.campaign_event(
+            "campaign.list_changed",
+            &list.tenant,
+            &list.campaign,
+            fields,
+        );
+    }
+}
+
+/// True if a setting has changed.
+fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
+    let before = (list.is_paused, list.priority, list.expires_at);
+    list.is_paused = settings.is_paused.unwrap_or(list.is_paused);
+    list.priority = settings.priority.unwrap_or(list.priority);
+    list.expires_at = match settings.expiry {
+        None => list.expires_at,
+        Some(ListExpiry::Never) => None,
+        Some(ListExpiry::Now) => Some(now),
+        Some(ListExpiry::At(at)) => Some(at),
+    };
+    if !list.has_ended(now) {
+        list.sweep
+            .take_if(|sweep| sweep.action == SweepAction::Expire);
+    }
+    list.changed_at = now;
+    before != (list.is_paused, list.priority, list.expires_at)
+}
+
+/// A lead after its list has ended. A call that was promised for a case leaves the list and stays open.
+fn withdrawn(before: &Task) -> Task {
+    let mut task = before.clone();
+    if task.state.is_open() && task.case.is_some() {
+        task.lead.list = None;
+    } else if task.state.is_open() {
+        task.is_last = true;
+        // A call or message under way finishes the lead.
+        if task.is_waiting() {
+            (task.state, task.lead.closed) = (TaskState::Done, Some(LeadClosure::ListEnded));
+            "its list has expired or was deleted".clone_into(&mut task.note);
+        }
+    }
+    task
+}
+
+/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. No result selects a
+/// converted lead.
+fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
+    let awaits_retry = task.state == TaskState::Again && task.tries > 0 && task.agreed.is_none();
+    let has_result =
+        |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);
+    let has_outcome = |group: &String| {
+        let rest = task
+            .outcome()
+            .and_then(|outcome| outcome.strip_prefix(group.as_str()));
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let has_status = |status: &String| status.eq_ignore_ascii_case(&task.lead.status);
+    (task.state == TaskState::Done || awaits_retry)
+        && match task.lead.closed {
+            Some(closure) if has_result(closure.as_str()) => true,
+            // The client's status is newer than the last call.
+            Some(LeadClosure::FileStatus) => filter.statuses.iter().any(has_status),
+            Some(LeadClosure::ListEnded) | None => {
+                has_result(task.lead_result()) || filter.outcomes.iter().any(has_outcome)
+            }
+        }
+}

@@ -1,0 +1,38 @@
+//! An agent's mark that an answering machine took a campaign call. It is a built-in outcome, so it can be set in wrap-up
+//! and corrected like any other, and the counts follow both ways.
+
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::outbound::compliance::{ComplianceRow, compliance_key};
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::ports::{Rows, Table};
+
+use crate::Engine;
+
+impl Engine {
+    /// True if this is the built-in outcome, and it is available.
+    pub(crate) fn is_machine_outcome(&self, name: &str) -> bool {
+        self.has_level(3) && name == MACHINE_OUTCOME
+    }
+
+    /// Moves a counted predictive call between `answered` and `machines`, after its mark was set or withdrawn.
+    pub(crate) fn recount_machine(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
+        let own = cdr
+            .task
+            .as_ref()
+            .filter(|own| own.fate.is_some() && self.has_level(3))?;
+        let campaign = (cdr.tenant.clone(), own.campaign.clone());
+        let key = compliance_key(&campaign, own.day);
+        let mut day = self
+            .writer(rows)
+            .read::<ComplianceRow>(Table::Compliance, &key)?;
+        let machines: i64 = if cdr.is_marked_machine() { 1 } else { -1 };
+        day.machines = day.machines.checked_add_signed(machines)?;
+        day.answered = day.answered.checked_add_signed(-machines)?;
+        self.writer(rows).put(Table::Compliance, &key, &day);
+        let dialer = &mut self.state.campaigns.get_mut(&campaign)?.dialer;
+        if day.period == dialer.period {
+            dialer.answered = dialer.answered.saturating_add_signed(-machines);
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,25 @@
+//! Outbound campaigns: the rules that `apply` runs.
+
+mod abandon_limit;
+mod agentless;
+pub(crate) mod attempt_caps;
+mod blending;
+pub(crate) mod call_list;
+mod cap_release;
+pub(crate) mod dialer;
+pub(crate) mod eligibility;
+pub(crate) mod lanes;
+mod lead_import;
+mod lists;
+mod machine_mark;
+pub(crate) mod messages;
+mod predictive;
+mod refunds;
+mod responses;
+mod results;
+mod ring_time;
+mod shared_pacing;
+mod sharing;
+pub(crate) mod stages;
+mod unattended;
+mod unsubscribe;

@@ -1,0 +1,124 @@
+//! Predictive dialling: the plan that a queue's actor makes, and its admission in `apply`.
+//!
+//! Agents whom no surplus call covers get a progressive call. That is how a campaign earns its allowance, and how the
+//! dialer learns whose phone answers in time.
+
+use strowger_model::command::{PacingPlan, Rejection};
+use strowger_model::ids::{AgentId, CampaignName, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::outbound::task::{keys, tasks_by_index};
+use strowger_model::ports::Rows;
+
+use crate::Engine;
+use crate::outbound::dialer::TaskRequest;
+use crate::outbound::eligibility::Outreach;
+
+impl Engine {
+    /// Starts the calls of a plan. If it starts none, the refusal says why.
+    pub(crate) fn pace_campaign(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        pace: &PacingPlan,
+    ) -> Result<(), Rejection> {
+        let key = (tenant.clone(), pace.campaign.clone());
+        let last_call = |engine: &Self| {
+            engine
+                .state
+                .campaigns
+                .get(&key)
+                .and_then(|row| row.dialer.last_call)
+        };
+        if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
+            return Err(Rejection::Stale);
+        }
+        let (mut result, mut started, mut surplus) = (Ok(()), 0, pace.surplus);
+        for agent in self.ready_for_campaign(&key) {
+            let is_planned = pace.reserved.contains(&agent.1);
+            if !is_planned && !self.has_promised_call(rows, &agent, &key.1) {
+                continue;
+            }
+            result = if is_planned && self.has_level(3) {
+                self.dial_for_plan(rows, &key, &agent, None)
+            } else {
+                self.dial_reserved(rows, &agent, &key.1)
+            };
+            started += usize::from(result.is_ok());
+            if result.is_ok() && !is_planned {
+                // The plan counted on this agent.
+                surplus = 0;
+            }
+            if started == limits::CALLS_PER_PACE {
+                break;
+            }
+        }
+        let result = self.dial_surplus(rows, &key, surplus).and(result);
+        if last_call(self) == pace.after {
+            result
+        } else {
+            Ok(())
+        }
+    }
+
+    fn dial_surplus(
+        &mut self,
+        rows: &mut dyn Rows,
+        key: &TenantKey<CampaignName>,
+        calls: usize,
+    ) -> Result<(), Rejection> {
+        let calls = calls.min(limits::CALLS_PER_PACE);
+        if calls > 0 && self.has_competing_campaign(rows, key) {
+            return self.dial_shared(rows, key, calls);
+        }
+        for _ in 0..calls {
+            if self.surplus_allowance(key) == 0 {
+                let what = "the abandon limit admits no further surplus call";
+                return Err(Rejection::Conflict(what.to_owned()));
+            }
+            let found = self.next_eligible_task(rows, key, Outreach::Call)?;
+            if found.needs_agent {
+                // The task heads the list, so the next free agent gets it. The plan is void after that.
+                let mut result = Ok(());
+                for agent in self.ready_for_campaign(key) {
+                    result = self.dial_reserved(rows, &agent, &key.1);
+                    if result.is_ok() {
+                        break;
+                    }
+                }
+                return result;
+            }
+            let call = self
+                .campaign_anchor()
+                .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+        }
+        Ok(())
+    }
+
+    fn dial_reserved(
+        &mut self,
+        rows: &mut dyn Rows,
+        agent: &TenantKey<AgentId>,
+        campaign: &CampaignName,
+    ) -> Result<(), Rejection> {
+        self.take_next_task(rows, agent, Some(campaign), TaskRequest::Paced)
+            .map(drop)
+    }
+
+    fn has_promised_call(
+        &self,
+        rows: &dyn Rows,
+        (tenant, agent): &TenantKey<AgentId>,
+        campaign: &CampaignName,
+    ) -> bool {
+        let promised = tasks_by_index(
+            rows,
+            tenant,
+            (&keys::promised(tenant, agent), None),
+            limits::TASKS_OF_ONE,
+        );
+        promised
+            .iter()
+            .any(|task| task.campaign == *campaign && task.due <= self.state.meta.now)
+    }
+}

@@ -1,0 +1,510 @@
+//! After a call for a campaign: the task is done, is called again, or never again; and numbers that nobody may dial
+//! for campaigns.
+//!
+//! The end of the call and the next step of its task are one commit, whichever way the call ended. A call that a
+//! carrier, a bot or a node has failed is [refunded](super::refunds).
+//!
+//! Invariants: only the end of its present call moves a task on; an opt-out holds before anybody else is dialled.
+
+use strowger_model::breaker::dial::{Refund, Refunds};
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, Cause, Disposition, LegRole};
+use strowger_model::command::{NewOptOut, Rejection};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{AgentId, CallId, ClientName, TenantId, TenantKey};
+use strowger_model::ivr::flow::ScriptRun;
+use strowger_model::limits;
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::outbound::task::{
+    CallTask, OptOut, Task, TaskState, keys, read_task, tasks_by_index,
+};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::{CampaignSpec, Retry};
+
+use crate::Engine;
+use crate::desktop::outcomes::check_text;
+
+/// The value with which a flow says that the caller wants no more calls of campaigns: it is then `yes`.
+const OPT_OUT: &str = "opt_out";
+
+impl Engine {
+    /// Moves the tasks on whose calls have ended with this command.
+    pub(crate) fn advance_tasks(&mut self, rows: &mut dyn Rows) {
+        while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.tasks.records) {
+            self.state.batch.tasks.records += 1;
+            if let Some(own) = cdr.task.clone() {
+                let cdr = cdr.clone();
+                self.task_called(rows, &own, &cdr);
+                self.classify_campaign_call(rows, &cdr);
+            }
+        }
+        self.refund_streaks(rows);
+    }
+
+    fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
+        // Before the task is read: it may have been erased.
+        let is_abandoned = self.count_call_end(rows, own, cdr);
+        let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
+            self.opt_out_without_task(rows, cdr);
+            return;
+        };
+        let mut task = before.clone();
+        let is_present = before.call() == Some(cdr.call);
+        let is_outside = |role: &LegRole| matches!(role, LegRole::Trunk(..));
+        let refund = self
+            .refund_of(cdr.call, cdr.disposition)
+            .filter(|_| is_present);
+        if !cdr.legs.iter().any(|leg| is_outside(&leg.role)) {
+            match refund {
+                Some(refund) => self.refund_task(
+                    rows,
+                    &mut task,
+                    cdr.call,
+                    &Refund {
+                        has_rung: false,
+                        ..refund
+                    },
+                ),
+                None => self.not_dialled(rows, &mut task, cdr, is_present),
+            }
+            return self.write_task(rows, Some(&before), task);
+        }
+        let outcome = self.attempt_outcome(&before, cdr);
+        let confirmed_invalid = cdr.dial_result().filter(|result| {
+            *result == DialResult::InvalidNumber && before.rechecks_invalid_number(rows, cdr.call)
+        });
+        let result = confirmed_invalid.or_else(|| self.attempt_result(&before, cdr));
+        if let Some(attempt) = task.attempt_mut(cdr.call) {
+            attempt.result = result;
+            attempt.disposition = Some(cdr.disposition);
+            attempt.is_abandoned = is_abandoned;
+            attempt.outcome = outcome;
+        }
+        if is_abandoned {
+            self.task_event("task.abandoned", &task, Some(cdr.call));
+        }
+        task.is_reached |= self.has_reached_callee(&task, cdr);
+        self.collect_answers(&mut task, &cdr.data);
+        // An agent, a survey answer or an outcome settles the task in spite of the failure.
+        let is_unsettled = !self.has_reached_callee(&task, cdr) && task.outcome().is_none();
+        if let Some(refund) = refund.filter(|_| is_unsettled && confirmed_invalid.is_none()) {
+            self.refund_task(rows, &mut task, cdr.call, &refund);
+            return self.write_task(rows, Some(&before), task);
+        }
+        if is_present {
+            let dial = self.auto_dial_of(cdr.call).filter(|_| is_unsettled);
+            task.disputed = dial
+                .filter(|_| confirmed_invalid.is_none())
+                .and_then(|dial| dial.dispute(cdr.call));
+            task.refunds = Refunds {
+                rung: task.disputed.map_or(0, |_| task.refunds.rung),
+                known_status: dial.and_then(|dial| dial.progress.status),
+                ..Refunds::default()
+            };
+            self.next_step(&mut task, cdr);
+        } else if result.is_some() {
+            // A DNC entry has closed the task during the call, so no other event has the result.
+            self.task_event("task.updated", &task, Some(cdr.call));
+        }
+        self.move_on(rows, &before, task, cdr.call);
+    }
+
+    /// The result to store: the CDR's, unless a provider's failure explains it.
+    fn attempt_result(&self, task: &Task, cdr: &CdrRow) -> Option<DialResult> {
+        let trunk = cdr
+            .outbound_trunk()
+            .map(|name| (cdr.tenant.clone(), name.clone()));
+        let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
+        Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
+            DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => {
+                DialResult::Failed
+            }
+            DialResult::Answered
+                if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) =>
+            {
+                DialResult::Failed
+            }
+            result => result,
+        })
+    }
+
+    /// A `never` outcome holds even if the lead was deleted during the call or its wrap-up.
+    fn opt_out_without_task(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) -> Option<()> {
+        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let spec = self.site(&cdr.tenant)?.campaign(&own.campaign)?;
+        let mut outcomes = cdr.final_outcomes().into_iter();
+        let outcome = outcomes
+            .find(|outcome| self.outcome_rule(spec, &outcome.name) == Some(Retry::Never))?;
+        self.opt_out(
+            rows,
+            &cdr.tenant,
+            own.number,
+            (outcome.name.clone(), Some(cdr.call)),
+        );
+        Some(())
+    }
+
+    /// Writes a task after an attempt. If the customer wants no more calls, that holds for all campaigns.
+    fn move_on(&mut self, rows: &mut dyn Rows, before: &Task, task: Task, call: CallId) {
+        let refuses = task.state == TaskState::Never && before.state != TaskState::Never;
+        let (tenant, number) = (task.tenant.clone(), task.number);
+        let why = task.outcome().unwrap_or_default().to_owned();
+        self.write_task(rows, Some(before), task.clone());
+        self.record_case_attempt(rows, &task);
+        if refuses {
+            self.opt_out(rows, &tenant, number, (why, Some(call)));
+        }
+    }
+
+    /// The agent's phone was not answered, or no line was free: the customer has noticed nothing, and this was no
+    /// attempt.
+    fn not_dialled(
+        &mut self,
+        rows: &mut dyn Rows,
+        task: &mut Task,
+        cdr: &CdrRow,
+        is_present: bool,
+    ) {
+        let now = self.state.meta.now;
+        self.forget_attempt(rows, task, cdr.call);
+        if !is_present {
+            return;
+        }
+        let is_skipped = cdr.task.as_ref().is_some_and(|own| own.is_preview);
+        let was_taken = cdr.legs.iter().any(|leg| leg.answered_at.is_some())
+            || cdr.task.as_ref().is_some_and(|own| !own.has_agent());
+        if task.is_last {
+            task.state = TaskState::Done;
+            return self.task_event("task.done", task, Some(cdr.call));
+        }
+        let tries = task.tries;
+        let due = match task.agreed.take() {
+            Some(agreed) => agreed,
+            None if was_taken || is_skipped => now.plus(limits::TASK_REST_MS),
+            None => now,
+        };
+        task.reschedule(due);
+        task.tries = tries;
+        if is_skipped {
+            "skipped in preview".clone_into(&mut task.note);
+        } else if was_taken {
+            "the customer could not be dialled".clone_into(&mut task.note);
+        }
+        self.task_event("task.again", task, Some(cdr.call));
+    }
+
+    /// The agent's phone was not answered. An agent who leaves calls alone that the exchange gives is paused. This is
+    /// noted before callers are offered to agents, and not with the record.
+    pub(crate) fn task_offer_missed(&mut self, id: CallId) {
+        if let Some(key) = self.given_to(id) {
+            self.count_missed(&key, limits::PACED_CALLS_MISSED);
+            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+                agent.answers_promptly = false;
+            }
+        }
+    }
+
+    /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
+    pub(crate) fn task_offer_answered(&mut self, id: CallId) {
+        let key = self.given_to(id);
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.pacing_result().is_some());
+        let ring_ms = call
+            .and_then(CallRow::caller)
+            .map(|leg| self.state.meta.now.since(leg.started_at));
+        if let Some(agent) = key.and_then(|key| self.state.agents.get_mut_quietly(&key)) {
+            agent.missed = 0;
+            if let Some(ring_ms) = ring_ms {
+                agent.answers_promptly = ring_ms <= limits::PROMPT_ANSWER_MS;
+            }
+        }
+    }
+
+    /// The agent to whom the exchange has given this call for a campaign without being asked.
+    fn given_to(&self, id: CallId) -> Option<TenantKey<AgentId>> {
+        let call = self.state.calls.get(&id)?;
+        let task = call.task.as_ref().filter(|task| task.is_paced)?;
+        Some((call.tenant.clone(), task.agent.clone()))
+    }
+
+    /// Decides what follows an attempt: by the outcome that the agent has chosen, or else by the dial result.
+    fn next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
+        let now = self.state.meta.now;
+        let site = self.site(&task.tenant).cloned();
+        let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
+        let retry = task
+            .outcome()
+            .and_then(|outcome| self.outcome_rule(spec?, outcome));
+        // A campaign that has left the site may come back with its tasks.
+        let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
+        let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| {
+            task.redial_delay_ms(spec)
+        });
+        task.note.clear();
+        let is_answered = self.record_amd_result(task, cdr) || self.has_reached_callee(task, cdr);
+        let due = match (retry, task.agreed) {
+            (Some(Retry::Never), _) => {
+                task.state = TaskState::Never;
+                return self.task_event("task.never", task, Some(cdr.call));
+            }
+            _ if task.is_last || task.attempts.len() >= limits::TASK_ATTEMPTS => None,
+            (_, Some(agreed)) => Some(agreed.max(now)),
+            (Some(Retry::Again(after_ms)), None) => Some(now.plus(after_ms)),
+            (Some(Retry::Done), None) => None,
+            (None, None) if is_answered => None,
+            (None, None) if delay_ms.is_none() => {
+                let result = task.dial_result().map_or("", DialResult::as_str);
+                task.note = format!("not redialled after {result}");
+                None
+            }
+            (None, None) if task.tries >= attempts => {
+                "called as often as the campaign allows".clone_into(&mut task.note);
+                None
+            }
+            (None, None) => delay_ms.map(|delay_ms| now.plus(delay_ms)),
+        };
+        let tries = task.tries;
+        let kind = match due {
+            Some(due) => {
+                let note = std::mem::take(&mut task.note);
+                task.reschedule(due);
+                task.note = note;
+                // A talk, or a time on which both have agreed, begins the count anew.
+                if !is_answered && task.agreed.is_none() {
+                    task.tries = tries;
+                }
+                "task.again"
+            }
+            None => {
+                task.state = TaskState::Done;
+                "task.done"
+            }
+        };
+        self.task_event(kind, task, Some(cdr.call));
+    }
+
+    /// An agent has chosen an outcome after the call, which may change what follows it.
+    pub(crate) fn apply_task_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+        let own = cdr.task.as_ref();
+        let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
+            self.opt_out_without_task(rows, cdr);
+            return;
+        };
+        let outcome = self.attempt_outcome(&before, cdr);
+        let mut task = before.clone();
+        let Some(attempt) = task.attempt_mut(cdr.call) else {
+            return;
+        };
+        // Notes are written about calls as well.
+        if attempt.outcome == outcome {
+            return;
+        }
+        attempt.outcome.clone_from(&outcome);
+        if self.has_level(3) {
+            task.apply_machine_mark(cdr);
+        }
+        let last = task.attempts.last().map(|last| last.call);
+        let is_over = task.call().is_none() && task.state != TaskState::Never;
+        if last == Some(cdr.call) && is_over {
+            // A time that was promised at the end of the talk counts, and not the one by the outcome.
+            task.is_last |= task.agreed.is_none() && self.has_other_case_task(rows, &task);
+            self.next_step(&mut task, cdr);
+        }
+        // Somebody may have called again before the agent chose the outcome.
+        let refuses = self.refuses_by(&task, outcome.as_deref()) && task.state != TaskState::Never;
+        let number = task.number;
+        self.move_on(rows, &before, task, cdr.call);
+        if refuses {
+            let why = outcome.unwrap_or_default();
+            self.opt_out(rows, &cdr.tenant, number, (why, Some(cdr.call)));
+        }
+    }
+
+    /// The outcome that decides a task's next step: the latest, unless any agent of the call has recorded an opt-out.
+    fn attempt_outcome(&self, task: &Task, cdr: &CdrRow) -> Option<String> {
+        let mut names = cdr
+            .final_outcomes()
+            .into_iter()
+            .map(|outcome| outcome.name.as_str());
+        let opt_out = names.rfind(|name| self.has_level(3) && self.refuses_by(task, Some(name)));
+        opt_out.or(cdr.summary.outcome()).map(str::to_owned)
+    }
+
+    fn outcome_rule(&self, spec: &CampaignSpec, outcome: &str) -> Option<Retry> {
+        if self.has_level(3) {
+            spec.retry_or_dnc(outcome)
+        } else {
+            spec.retry_after(outcome)
+        }
+    }
+
+    /// True if a customer with whom a talk ended like this wants no more calls.
+    fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
+        let site = self.site(&task.tenant);
+        let spec = site.and_then(|site| site.campaign(&task.campaign));
+        let retry = outcome.and_then(|outcome| self.outcome_rule(spec?, outcome));
+        retry == Some(Retry::Never)
+    }
+
+    /// Numbers are not to be dialled for campaigns any more.
+    pub(crate) fn opt_out_by_command(
+        &mut self,
+        rows: &mut dyn Rows,
+        list: (&TenantId, Option<&ClientName>),
+        wishes: Vec<NewOptOut>,
+    ) -> Result<(), Rejection> {
+        if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
+            return Err(Rejection::Conflict("these are too many at once".to_owned()));
+        }
+        for wish in &wishes {
+            check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
+        }
+        for wish in wishes {
+            self.add_to_dnc(rows, list, wish.number, (wish.why, wish.call));
+        }
+        Ok(())
+    }
+
+    /// Adds a number to the DNC list that applies to the call, or to the global one.
+    pub(crate) fn opt_out(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        let list = call.and_then(|call| self.dnc_list_of_call(rows, tenant, call));
+        self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, call));
+    }
+
+    /// Adds a number to a client's DNC list or the global one. An opt-out in a campaign call covers all numbers of the
+    /// lead and of its customer.
+    pub(crate) fn add_to_dnc(
+        &mut self,
+        rows: &mut dyn Rows,
+        list: (&TenantId, Option<&ClientName>),
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        let mut numbers = std::collections::BTreeSet::from([number]);
+        let lead = call.filter(|_| self.has_level(3)).and_then(|call| {
+            let tasks = tasks_by_index(
+                rows,
+                list.0,
+                (&keys::by_number(list.0, number), None),
+                limits::TASKS_OF_ONE,
+            );
+            tasks
+                .into_iter()
+                .find(|task| task.attempts.iter().any(|attempt| attempt.call == call))
+        });
+        if let Some(lead) = lead {
+            let customer = lead
+                .customer
+                .as_ref()
+                .and_then(|id| read_customer(rows, list.0, id));
+            numbers.extend(lead.known_numbers());
+            numbers.extend(
+                customer
+                    .into_iter()
+                    .flat_map(|customer| customer.profile.numbers),
+            );
+        }
+        for number in numbers {
+            self.add_dnc_entry(rows, list, number, (why.clone(), call));
+        }
+    }
+
+    /// Writes one DNC entry, closes the tasks that it blocks, and cancels their unanswered calls.
+    fn add_dnc_entry(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, client): (&TenantId, Option<&ClientName>),
+        number: E164,
+        (why, call): (String, Option<CallId>),
+    ) {
+        let key = keys::dnc_entry(tenant, client, number);
+        let known = self.writer(rows).read::<OptOut>(Table::OptOut, &key);
+        // An import's entry is replaced, so that undoing the import leaves this request in force.
+        if known.as_ref().is_none_or(OptOut::is_from_import) {
+            let row = OptOut {
+                client: client.cloned(),
+                tenant: tenant.clone(),
+                number,
+                at: self.state.meta.now,
+                by: self.written_by(),
+                why,
+                call,
+                sms_stops: std::collections::BTreeSet::new(),
+            };
+            self.writer(rows).put(Table::OptOut, &key, &row);
+            let fields = [
+                ("number", Value::from(number.to_string())),
+                ("call", call.map(|call| call.to_string()).into()),
+            ];
+            let owner = client.map(|client| ("client", Value::from(client.as_str())));
+            self.event("optout.added", "", fields.into_iter().chain(owner));
+        } else if let Some(mut entry) = known.filter(OptOut::is_from_sms) {
+            // This request outlasts a START.
+            entry.sms_stops.clear();
+            self.writer(rows).put(Table::OptOut, &key, &entry);
+        }
+        let prefix = keys::by_number(tenant, number);
+        let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
+        for before in tasks.into_iter().filter(|task| task.state.is_open()) {
+            let owner = self
+                .site(tenant)
+                .and_then(|site| site.client_of_campaign(site.campaign(&before.campaign)?));
+            if client.is_some() && owner != client {
+                continue;
+            }
+            let mut task = before.clone();
+            task.state = TaskState::Never;
+            self.task_event("task.never", &task, before.call());
+            self.write_task(rows, Some(&before), task);
+            let row = before.call().and_then(|call| self.state.calls.get(&call));
+            let rings = row.filter(|row| row.is_dialling_task()).map(|row| row.id);
+            if let Some(call) = rings {
+                self.clear_call(call, (Disposition::Rejected, Cause::CLOSED));
+            }
+        }
+    }
+
+    /// A number may be dialled for campaigns again. Tasks that have ended stay so.
+    pub(crate) fn opt_in(
+        &mut self,
+        rows: &mut dyn Rows,
+        (tenant, client): (&TenantId, Option<&ClientName>),
+        number: E164,
+    ) -> Result<(), Rejection> {
+        let key = keys::dnc_entry(tenant, client, number);
+        if rows.get(Table::OptOut, &key).is_none() {
+            return Err(Rejection::NotFound(format!("opt-out {number}")));
+        }
+        self.writer(rows).delete(Table::OptOut, &key);
+        let fields = [("number", Value::from(number.to_string()))];
+        let owner = client.map(|client| ("client", Value::from(client.as_str())));
+        self.event("optout.removed", "", fields.into_iter().chain(owner));
+        Ok(())
+    }
+
+    /// A flow may have set the value that says that the caller wants no more calls of campaigns.
+    pub(crate) fn detect_flow_opt_out(&mut self, id: CallId, run: &ScriptRun) {
+        let says_so = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
+        let call = self.state.calls.get(&id).filter(|_| says_so(run));
+        let has_said_so = |call: &CallRow| call.ivr().is_some_and(|before| says_so(&before.run));
+        let Some(call) = call.filter(|call| !has_said_so(call)) else {
+            return;
+        };
+        let party = self.served_party(call);
+        if let Some(number) = party.e164.filter(|_| party.is_authenticated()) {
+            let entry = (call.tenant.clone(), number, id);
+            self.state.batch.tasks.opt_outs.push(entry);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Spends a predictive plan on all campaigns that [share](super::sharing) its agents, so that the order and speed of
+//! their pacers do not decide who dials.
+//!
+//! The plan becomes a budget of expected answers. A surplus call costs its campaign's answer rate, and needs that
+//! campaign's own abandon allowance. A call with a reserved agent costs a whole answer.
+
+use strowger_model::command::{Rejection, Reply, TaskReply};
+use strowger_model::ids::{AgentId, CampaignName, TenantKey};
+use strowger_model::limits;
+use strowger_model::ports::Rows;
+use strowger_model::site::{CampaignSpec, DiallingMode, Site};
+use strowger_model::trunk::splitmix64;
+
+use crate::Engine;
+use crate::outbound::dialer::TaskRequest;
+use crate::outbound::eligibility::Outreach;
+
+/// The cost of a reserved agent, in permille of an answer.
+const AGENT_COST: u32 = 1_000;
+
+type CampaignKey = TenantKey<CampaignName>;
+
+impl Engine {
+    /// True if another automatic campaign has a due task for one of this campaign's agents.
+    pub(crate) fn has_competing_campaign(&self, rows: &dyn Rows, key: &CampaignKey) -> bool {
+        let site = self.site(&key.0).filter(|_| self.has_level(3));
+        site.is_some_and(|site| {
+            self.automatic_campaigns(site).into_iter().any(|(name, _)| {
+                *name != key.1
+                    && self
+                        .campaign_agents(key)
+                        .any(|(agent, _)| self.dials_for(agent, name))
+                    && self.has_due_task(rows, &key.0, name)
+            })
+        })
+    }
+
+    /// Starts the equivalent of `calls` surplus calls of the planning campaign.
+    pub(crate) fn dial_shared(
+        &mut self,
+        rows: &mut dyn Rows,
+        planner: &CampaignKey,
+        calls: usize,
+    ) -> Result<(), Rejection> {
+        let site = self.site(&planner.0).cloned().ok_or(Rejection::Stale)?;
+        let pool: Vec<TenantKey<AgentId>> = self
+            .campaign_agents(planner)
+            .map(|(agent, _)| agent.clone())
+            .filter(|agent| self.dials_for(agent, &planner.1))
+            .collect();
+        let own_cost = self.surplus_cost(planner);
+        let mut budget = own_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
+        // Each call stands for one agent, so campaigns compete only for the part of the pool that they share.
+        let draw = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
+        let agents = pool.iter().cycle().skip(draw % pool.len().max(1));
+        for agent in agents.take(limits::CALLS_PER_PACE) {
+            let mut campaigns = self.automatic_campaigns(&site);
+            campaigns.retain(|(name, _)| self.dials_for(agent, name));
+            let cost = self.dial_in_turn(rows, (planner, pool.as_slice()), &campaigns)?;
+            budget = budget.saturating_sub(cost.unwrap_or(own_cost));
+            if budget <= own_cost / 2 {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a reserved agent a call of `campaign`, or of the one whose turn it is. Either way the plan is spent.
+    pub(crate) fn dial_for_plan(
+        &mut self,
+        rows: &mut dyn Rows,
+        planner: &CampaignKey,
+        agent: &TenantKey<AgentId>,
+        campaign: Option<&CampaignName>,
+    ) -> Result<(), Rejection> {
+        if let Reply::Task(TaskReply::Begun { call, .. }) =
+            self.take_next_task(rows, agent, campaign, TaskRequest::Paced)?
+        {
+            self.campaign_row_mut(planner).dialer.last_call = Some(call);
+        }
+        Ok(())
+    }
+
+    /// Starts one call, and returns its cost. `None` if it is held for a campaign that waits for a free agent.
+    fn dial_in_turn(
+        &mut self,
+        rows: &mut dyn Rows,
+        (planner, pool): (&CampaignKey, &[TenantKey<AgentId>]),
+        campaigns: &[(&CampaignName, &CampaignSpec)],
+    ) -> Result<Option<u32>, Rejection> {
+        let mut turn = self.campaign_turn(rows, &planner.0, campaigns);
+        let mut refusal = Rejection::NobodyDue(format!("no task of campaign {} is due", planner.1));
+        while let Some(key) = turn.front() {
+            match self.dial_contender(rows, (planner, pool), &key) {
+                Ok(None) => return Ok(None),
+                Ok(cost) => {
+                    self.charge_turn(&turn);
+                    return Ok(cost);
+                }
+                Err(own) if key == *planner => refusal = own,
+                Err(_) => {}
+            }
+            turn.pass();
+        }
+        Err(refusal)
+    }
+
+    fn dial_contender(
+        &mut self,
+        rows: &mut dyn Rows,
+        (planner, pool): (&CampaignKey, &[TenantKey<AgentId>]),
+        key: &CampaignKey,
+    ) -> Result<Option<u32>, Rejection> {
+        let found = self.next_eligible_task(rows, key, Outreach::Call)?;
+        let is_predictive = self
+            .campaign_spec(key)
+            .is_some_and(|spec| spec.pace == DiallingMode::Predictive);
+        // The forecast holds only for a callee whom any agent of the pool can take.
+        let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
+        if is_predictive && is_covered && !found.needs_agent && self.surplus_allowance(key) > 0 {
+            let call = self
+                .campaign_anchor()
+                .and_then(|anchor| self.dial_unattended(rows, found, anchor));
+            let call =
+                call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+            self.campaign_row_mut(planner).dialer.last_call = Some(call);
+            return Ok(Some(self.surplus_cost(key)));
+        }
+        let mut ready = self.ready_for_campaign(planner);
+        if ready.len() == 1 && self.surplus_calls_for(pool).next().is_some() {
+            // The ringing calls count on the last free agent.
+            return Ok(None);
+        }
+        ready.retain(|agent| self.dials_for(agent, &key.1));
+        let mut result = Ok(None);
+        for agent in ready {
+            result = self
+                .dial_for_plan(rows, planner, &agent, Some(&key.1))
+                .map(|()| Some(AGENT_COST));
+            if result.is_ok() {
+                break;
+            }
+        }
+        result
+    }
+
+    /// The progressive and predictive campaigns that are calling, in the order of the site.
+    fn automatic_campaigns<'s>(&self, site: &'s Site) -> Vec<(&'s CampaignName, &'s CampaignSpec)> {
+        let mut campaigns: Vec<_> = site.records.campaigns.iter().collect();
+        campaigns.retain(|(name, spec)| {
+            matches!(
+                spec.pace,
+                DiallingMode::Progressive | DiallingMode::Predictive
+            ) && self.is_campaign_active(site, name, spec)
+        });
+        campaigns.sort_by_key(|(_, spec)| spec.place);
+        campaigns
+    }
+
+    fn dials_for(&self, agent: &TenantKey<AgentId>, name: &CampaignName) -> bool {
+        let both = self
+            .site(&agent.0)
+            .and_then(|site| site.campaign(name).zip(site.agents.get(&agent.1)));
+        both.is_some_and(|(spec, own)| {
+            spec.admits_agent(&agent.1, own) && !self.is_blended_out(agent, name, spec)
+        })
+    }
+
+    fn surplus_cost(&self, key: &CampaignKey) -> u32 {
+        self.state
+            .campaigns
+            .get(key)
+            .map_or(AGENT_COST, |row| row.dialer.profile.answer_permille())
+    }
+}

@@ -1,0 +1,79 @@
+//! Dials a campaign task without an agent. One commit records the attempt and creates the call, so nobody is dialled twice.
+
+use strowger_model::acd::stages::callback_dial::Anchor;
+use strowger_model::call::stage::{Outdial, Stage};
+use strowger_model::call::{Caller, Cause, Disposition};
+use strowger_model::command::CallArrived;
+use strowger_model::crm::customer::customers_by_number;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId};
+use strowger_model::operations::event::Value;
+use strowger_model::ports::Rows;
+use strowger_model::site::{CampaignSpec, Site};
+
+use crate::Engine;
+use crate::crm::customers::set_call_customer;
+use crate::outbound::eligibility::EligibleTask;
+
+impl Engine {
+    /// Dials an eligible task. `None` if no trunk took the call, which then is no attempt.
+    pub(crate) fn dial_unattended(
+        &mut self,
+        rows: &mut dyn Rows,
+        EligibleTask {
+            task, number, to, ..
+        }: EligibleTask,
+        (address, epoch, node): Anchor,
+    ) -> Option<CallId> {
+        let site = self.site(&task.tenant).cloned()?;
+        let spec = site.campaign(&task.campaign)?;
+        let from = Caller {
+            number: calling_number(&site, spec),
+            ..Caller::default()
+        };
+        let fields = [
+            ("from", Value::from(from.number.as_str())),
+            ("to", to.as_str().into()),
+        ];
+        let arrived = CallArrived {
+            called: Some(number),
+            ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)
+        };
+        let client = site.client_of_campaign(spec);
+        let mut known = customers_by_number(rows, &task.tenant, number).into_iter();
+        let known = known.find(|one| task.customer.is_none() && one.is_visible_to(client));
+        let mut call = self.new_call(arrived);
+        let (id, until) = (call.id, self.state.meta.now.plus(spec.dialer.ring_ms));
+        call.stage = Stage::from(Outdial { until });
+        call.legs.clear();
+        self.event("call.dialled", id, fields);
+        if let Some(customer) = &known {
+            set_call_customer(&mut call, &site, customer);
+            self.event(
+                "call.customer",
+                id,
+                [("customer", Value::from(customer.profile.id.as_str()))],
+            );
+        }
+        self.state.calls.insert(call);
+        self.begin_task_attempt(rows, (task, number), id, (&AgentId::from(""), true));
+        if self.dial_out(id, None).is_err() {
+            self.close_call(id, (Disposition::Failed, Cause::CONGESTION));
+            return None;
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+        Some(id)
+    }
+}
+
+/// The campaign's caller ID, or else its callback number.
+fn calling_number(site: &Site, spec: &CampaignSpec) -> String {
+    let number = spec
+        .caller_id
+        .as_ref()
+        .or_else(|| site.campaign_callback_number(spec))
+        .cloned();
+    number
+        .or_else(|| site.extensions.keys().next().map(ToString::to_string))
+        .unwrap_or_default()
+}

@@ -1,0 +1,168 @@
+//! Opening hours: the times worked out for them, and an operator's override.
+//!
+//! Invariants: each of the hours of a site in force has a row, and no others have. Before a
+//! command is carried out, each row notes whether its hours are open at that time.
+
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{HoursName, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::pbx::business_hours::{ClosedTime, HoursRow, OpenTimes, Override};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+
+impl Engine {
+    /// Puts the hours of a site in force. Overrides stay.
+    pub(crate) fn reconcile_hours(
+        &mut self,
+        tenant: &TenantId,
+        site: &Site,
+        times: Vec<OpenTimes>,
+    ) {
+        let gone: Vec<TenantKey<HoursName>> = self
+            .state
+            .hours
+            .keys()
+            .filter(|(of, name)| of == tenant && !site.hours.contains_key(name))
+            .cloned()
+            .collect();
+        for key in gone {
+            self.state.hours.remove(&key);
+        }
+        for name in site.hours.keys() {
+            let key = (tenant.clone(), name.clone());
+            let before = self.state.hours.get(&key);
+            let spoken = before.and_then(|row| row.spoken);
+            let noted = before.is_some_and(|row| row.noted);
+            let unknown = || OpenTimes {
+                name: name.clone(),
+                until: TimeMs(0),
+                open: Vec::new(),
+            };
+            let found = times.iter().find(|times| times.name == *name).cloned();
+            let row = HoursRow {
+                tenant: tenant.clone(),
+                times: found.unwrap_or_else(unknown),
+                spoken,
+                noted,
+                look_at: TimeMs(0),
+                closed: before.map(|row| row.closed).unwrap_or_default(),
+            };
+            self.state.hours.insert(row);
+        }
+        self.index_hours();
+        self.update_hours_state();
+    }
+
+    /// Works out when hours have to be looked at next.
+    pub(crate) fn index_hours(&mut self) {
+        self.state.hours_due = self.state.hours.values().map(|row| row.look_at).min();
+    }
+
+    /// Notes which hours have opened or closed, once the first of them may have.
+    pub(crate) fn update_hours_state(&mut self) {
+        let now = self.state.meta.now;
+        if self.state.hours_due.is_none_or(|due| due > now) {
+            return;
+        }
+        let due = self
+            .state
+            .hours
+            .iter()
+            .filter(|(_, row)| row.look_at <= now);
+        let due: Vec<TenantKey<HoursName>> = due.map(|(key, _)| key.clone()).collect();
+        let counts_closures = self.has_level(3);
+        for key in due {
+            let Some(row) = self.state.hours.get_mut(&key) else {
+                continue;
+            };
+            let open = row.is_open(now);
+            let turned = open != row.noted;
+            row.noted = open;
+            if counts_closures {
+                row.closed = ClosedTime {
+                    completed_ms: row.closed.total_at(now),
+                    since: (!open).then_some(now),
+                };
+            }
+            row.look_at = row.next_check_at(now);
+            let look_at = row.look_at;
+            self.state
+                .set_deadline(look_at, Deadline::Hours(key.0.clone(), key.1.clone()));
+            if turned {
+                self.apply_callback_hours(&key);
+            }
+        }
+        self.index_hours();
+    }
+
+    /// Hours may be open or closed now for another reason than the time.
+    fn look_at_hours(&mut self, key: &TenantKey<HoursName>) {
+        if let Some(row) = self.state.hours.get_mut(key) {
+            row.look_at = self.state.meta.now;
+        }
+        self.index_hours();
+        self.update_hours_state();
+    }
+
+    /// The date has stepped.
+    pub(crate) fn recheck_all_hours(&mut self) {
+        for key in self.state.hours.keys().cloned().collect::<Vec<_>>() {
+            self.look_at_hours(&key);
+        }
+    }
+
+    /// Takes in times that reach further. Times that were worked out from another site, or reach
+    /// less far than the known ones, change nothing, unless the date has stepped back.
+    pub(crate) fn extend_open_times(
+        &mut self,
+        tenant: &TenantId,
+        site_version: u64,
+        times: Vec<OpenTimes>,
+    ) -> Reply {
+        let current = self.state.sites.get(tenant).map(|row| row.version);
+        if current != Some(site_version) {
+            return Reply::Refused(Rejection::Stale);
+        }
+        let is_stale = std::mem::take(&mut self.state.meta.clock.has_stale_hours);
+        for times in times {
+            let key = (tenant.clone(), times.name.clone());
+            let row = self.state.hours.get(&key);
+            if row.is_some_and(|row| is_stale || row.times.until < times.until)
+                && let Some(row) = self.state.hours.get_mut(&key)
+            {
+                row.times = times;
+                self.look_at_hours(&key);
+            }
+        }
+        Reply::Done
+    }
+
+    /// Opens or closes hours until a given time, or ends such an override.
+    pub(crate) fn override_hours(
+        &mut self,
+        tenant: &TenantId,
+        hours: HoursName,
+        open: Option<bool>,
+        until: TimeMs,
+    ) -> Result<(), Rejection> {
+        let now = self.state.meta.now;
+        let key = (tenant.clone(), hours);
+        if !self.state.hours.contains_key(&key) {
+            return Err(Rejection::NotFound(format!("hours {}", key.1)));
+        }
+        if open.is_some() && until <= now {
+            let why = String::from("the time until which it was to hold has passed");
+            return Err(Rejection::Conflict(why));
+        }
+        if open.is_some() && until > now.plus(limits::OVERRIDE_MAX_MS) {
+            let why = String::from("hours are opened or closed for a year at most");
+            return Err(Rejection::Conflict(why));
+        }
+        self.store_hours_override(&key, open.map(|open| Override { open, until }));
+        self.look_at_hours(&key);
+        Ok(())
+    }
+}

@@ -1,0 +1,222 @@
+//! Calls that a person or program begins for an extension: its phones ring first, then the number
+//! is called as if the extension had dialled it. Or nobody is called, and a recording is played there, or
+//! a text spoken.
+//!
+//! Invariants: the number must be one that the extension may dial, and no emergency number or
+//! feature code, which are dialled at a phone; only a call that rings elsewhere is picked up in this way
+//! too. The extension has one call more, and pays for it.
+
+use strowger_model::acd::stages::callback_dial::Anchor;
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{CallRow, Caller, Cause, Disposition, LegRole};
+use strowger_model::command::{CallArrived, Dial, Rejection, Reply};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, Extension, HoursName, LegId, RecordingId, TenantId};
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::training::Training;
+
+use crate::Engine;
+
+impl Engine {
+    /// Begins a call for an extension, and reports the outcome.
+    pub(crate) fn dial(
+        &mut self,
+        rows: &dyn Rows,
+        id: String,
+        tenant: TenantId,
+        wish: Dial,
+    ) -> Reply {
+        let begun = if wish.options.customer_first {
+            let from = Caller::from_extension(wish.extension.clone());
+            let routes = [wish.to.as_str(), wish.extension.as_str()]
+                .map(|number| self.route_dialled(&tenant, &from, number));
+            self.dial_customer_first(rows, tenant, &wish, &routes)
+                .map_err(Rejection::CallControl)
+        } else {
+            self.begin_dial(rows, tenant, wish, self.pick_anchor())
+        };
+        let (outcome, call, error) = match &begun {
+            Ok((call, _)) => ("done", Some(call.to_string()), None),
+            Err(refusal) => ("refused", None, Some(refusal.to_string())),
+        };
+        if !id.is_empty() {
+            let fields = [
+                ("outcome", outcome.into()),
+                ("error", Value::from(error)),
+                ("call", call.into()),
+            ];
+            self.event("command.outcome", id, fields);
+        }
+        match begun {
+            Ok((call, leg)) => Reply::Call { call, leg },
+            Err(refusal) => Reply::Refused(refusal),
+        }
+    }
+
+    /// Begins a call for an extension: its phones ring, and the number is called once one of them has answered.
+    pub(crate) fn begin_dial(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: TenantId,
+        wish: Dial,
+        anchor: Option<Anchor>,
+    ) -> Result<(CallId, LegId), Rejection> {
+        let (extension, to) = (wish.extension.clone(), wish.to.clone());
+        let site = self
+            .site(&tenant)
+            .filter(|site| site.extensions.contains_key(&extension));
+        site.ok_or_else(|| Rejection::NotFound(format!("extension {extension}")))?;
+        let from = Caller::from_extension(extension.clone());
+        let destination = self.route_dialled(&tenant, &from, &to);
+        if let Some(recording) = wish.plays {
+            check_recording(rows, &tenant, recording)?;
+        } else if wish.says.is_none()
+            && let Some(why) = refused(&extension, &to, &destination)
+        {
+            return Err(Rejection::Conflict(why));
+        }
+        if self
+            .reject_over_call_limit(&tenant, &from, &destination)
+            .is_some()
+        {
+            let what = format!("extension {extension} has as many live calls as it may");
+            return Err(Rejection::Conflict(what));
+        }
+        self.originate(rows, tenant, &wish, anchor, None)
+    }
+
+    /// Creates the call, and rings the extension's phones.
+    pub(crate) fn originate(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: TenantId,
+        wish: &Dial,
+        anchor: Option<Anchor>,
+        training: Option<Training>,
+    ) -> Result<(CallId, LegId), Rejection> {
+        let (extension, site) = (wish.extension.clone(), self.site(&tenant).cloned());
+        let targets = self.extension_targets(&(tenant.clone(), extension.clone()));
+        if targets.is_empty() {
+            let what = format!("no phone is registered at extension {extension}");
+            return Err(Rejection::Conflict(what));
+        }
+        let (address, epoch, node) =
+            anchor.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+        let from = Caller::from_extension(extension.clone());
+        let arrived = CallArrived {
+            called: wish.called,
+            data: wish.data.clone(),
+            ..CallArrived::new(tenant, address, node, epoch, from, wish.to.clone())
+        };
+        let party = self.match_customer(rows, &arrived);
+        let mut call = self.new_call(arrived);
+        let id = call.id;
+        let until = self.state.meta.now.plus(wish.options.ring_ms());
+        call.caller_id = wish.options.caller_id;
+        call.stage = Stage::originating(until, wish);
+        // The caller's leg follows with the answer.
+        call.legs.clear();
+        let fields = [
+            ("from", Value::from(call.from.number.as_str())),
+            ("to", call.to.as_str().into()),
+        ];
+        if let Some(training) = training {
+            (call.client, call.placed_by) = (None, Some(training.agent.clone()));
+            call.training = Some(Box::new(training));
+        } else {
+            self.event("call.dialled", id, fields);
+            if let Some((party, site)) = party.zip(site) {
+                self.attach_matched_customer(&mut call, &site, party);
+            }
+        }
+        self.state.calls.insert(call);
+        self.state.set_deadline(until, Deadline::Call(id));
+        let role = LegRole::Extension(extension);
+        let legs = targets.into_iter();
+        let legs: Vec<LegId> = legs
+            .map(|target| self.add_leg(id, role.clone(), target))
+            .collect();
+        Ok((id, legs.first().copied().unwrap_or_default()))
+    }
+
+    /// The extension has answered, and the other side is called. Returns how the call ends if that
+    /// is not possible any more.
+    pub(crate) fn dial_destination(
+        &mut self,
+        id: CallId,
+        called: Option<E164>,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.state.calls.get(&id)?;
+        if self.comes_too_late(call) {
+            return Some((Disposition::Rejected, Cause::CLOSED));
+        }
+        let extension = call.from.extension.clone()?;
+        let destination = self.route_dialled(&call.tenant, &call.from, &call.to);
+        if refused(&extension, &call.to, &destination).is_some() {
+            return Some((Disposition::Rejected, Cause::UNKNOWN_NUMBER));
+        }
+        self.route_call(id, destination, called)
+    }
+
+    /// Where a number leads that an extension dials.
+    pub(crate) fn route_dialled(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
+        let is_open = |hours: &HoursName| self.is_open(tenant, hours);
+        match self.site(tenant) {
+            Some(site) => self.or_direct_voicemail(site, from, to, route(site, is_open, from, to)),
+            None => Destination::Refused(Cause::UNKNOWN_NUMBER),
+        }
+    }
+
+    /// True for a call for a campaign whose hours have closed while the agent's phone rang.
+    pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
+        let site = self.site(&call.tenant);
+        let opens = call.task.as_ref().and_then(|task| {
+            self.calling_hours_open_at(
+                site?,
+                site?.campaign(&task.campaign)?,
+                task.number,
+                &task.time_zones,
+            )
+        });
+        opens.is_some()
+    }
+}
+
+/// Refuses a recording of another tenant.
+fn check_recording(
+    rows: &dyn Rows,
+    tenant: &TenantId,
+    recording: RecordingId,
+) -> Result<(), Rejection> {
+    let row = rows.get(Table::Recording, &recording.0.to_be_bytes());
+    let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+    // The answer is the same for one that never existed.
+    if row.is_none_or(|row| row.tenant != *tenant) {
+        return Err(Rejection::NotFound(format!("recording {recording}")));
+    }
+    Ok(())
+}
+
+/// Why nobody can dial this for an extension.
+fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option<String> {
+    match destination {
+        Destination::Extension(_)
+        | Destination::Queue { .. }
+        | Destination::Trunk { .. }
+        | Destination::Group(_)
+        | Destination::Script(_)
+        | Destination::Parking(_)
+        | Destination::Room(_)
+        | Destination::Closed(_)
+        | Destination::Code(FeatureCode::PickUp(_), _) => None,
+        Destination::Emergency { .. } | Destination::Code(..) => Some(format!(
+            "{to} is an emergency number or a feature code: it is dialled at a phone"
+        )),
+        Destination::Refused(_) => Some(format!("extension {extension} cannot call {to}")),
+    }
+}

@@ -1,0 +1,186 @@
+//! Customer-first calls: an external number is called, and on its answer an extension, queue, ring group or IVR.
+//!
+//! An extension pays for the call, and becomes its caller by answering. Without one, only numbers that a callback may
+//! reach are dialled. Nobody is on the line when the customer answers, so the DNC lists apply.
+
+use strowger_model::call::control::{ControlError, CustomerFirst};
+use strowger_model::call::stage::{Outdial, Stage};
+use strowger_model::call::{Caller, Cause, Disposition, LegRole};
+use strowger_model::command::{CallArrived, Dial};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, ClientName, LegId, TenantId};
+use strowger_model::operations::event::Value;
+use strowger_model::outbound::task::dnc_entries;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::ports::Rows;
+use strowger_model::site::Site;
+use strowger_state::State;
+
+use crate::Engine;
+
+impl Engine {
+    /// Rings the customer. `routes` are the destinations of the first and second party.
+    pub(crate) fn dial_customer_first(
+        &mut self,
+        rows: &dyn Rows,
+        tenant: TenantId,
+        wish: &Dial,
+        routes: &[Destination; 2],
+    ) -> Result<(CallId, LegId), ControlError> {
+        let site = self.site(&tenant).cloned().ok_or(ControlError::NoTrunk)?;
+        self.check_customer_first(rows, &site, wish, routes)?;
+        let (address, epoch, node) = self.pick_anchor().ok_or(ControlError::NoTrunk)?;
+        let from = Caller::from_extension(wish.extension.clone());
+        // Customers and clients are matched as for a call to the second party's number.
+        let mut arrived = CallArrived {
+            called: wish.called,
+            data: wish.data.clone(),
+            ..CallArrived::new(
+                tenant,
+                address,
+                node,
+                epoch,
+                from,
+                wish.extension.to_string(),
+            )
+        };
+        let party = self.match_customer(rows, &arrived);
+        arrived
+            .from
+            .extension
+            .take_if(|number| !site.extensions.contains_key(&*number));
+        let mut call = self.new_call(arrived);
+        let (id, until) = (call.id, self.state.meta.now.plus(wish.options.ring_ms()));
+        call.to.clone_from(&wish.to);
+        call.stage = Stage::from(Outdial { until });
+        call.legs.clear();
+        call.caller_id = wish.options.caller_id;
+        call.customer_first = Some(Box::new(CustomerFirst {
+            number: wish.called,
+            auto_answer: wish.auto_answer,
+            answered: None,
+        }));
+        let fields = [
+            ("from", Value::from(wish.extension.as_str())),
+            ("to", wish.to.as_str().into()),
+        ];
+        self.event("call.dialled", id, fields);
+        if let Some(party) = party {
+            self.attach_matched_customer(&mut call, &site, party);
+        }
+        self.state.calls.insert(call);
+        if let Some(ending) = self.ring_trunk(id, wish.called, None) {
+            self.close_call(id, ending);
+            return Err(match ending {
+                (_, Cause::NUMBER_CLOSED) => ControlError::Barred,
+                (Disposition::Rejected, _) => ControlError::Limited,
+                _ => ControlError::NoTrunk,
+            });
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+        let leg = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| Some(call.caller()?.id));
+        Ok((id, leg.unwrap_or_default()))
+    }
+
+    fn check_customer_first(
+        &self,
+        rows: &dyn Rows,
+        site: &Site,
+        wish: &Dial,
+        [first, second]: &[Destination; 2],
+    ) -> Result<(), ControlError> {
+        let is_available = match second {
+            Destination::Extension(extension) => {
+                let key = (site.tenant.clone(), extension.clone());
+                !self.extension_targets(&key).is_empty() && !self.is_busy_or_dnd(&key, None)
+            }
+            Destination::Closed(_) => false,
+            _ if is_internal(second) => true,
+            _ => return Err(ControlError::NotInternal(wish.extension.to_string())),
+        };
+        let number = match first {
+            Destination::Trunk { to, number } if *to == wish.to => number,
+            Destination::Refused(Cause::FORBIDDEN) => return Err(ControlError::Barred),
+            _ => return Err(ControlError::NotExternal),
+        };
+        let extension = site.extensions.get(&wish.extension);
+        if extension.is_none() && !State::can_call_back(site, number) {
+            return Err(ControlError::Barred);
+        }
+        let client: Option<&ClientName> = site
+            .client_of_number(wish.extension.as_str())
+            .or_else(|| extension?.client.as_ref());
+        let mut entries = wish
+            .called
+            .into_iter()
+            .flat_map(|number| dnc_entries(rows, &site.tenant, number));
+        if entries.any(|entry| entry.client.is_none() || entry.client.as_ref() == client) {
+            return Err(ControlError::DoNotCall);
+        }
+        if !is_available {
+            return Err(ControlError::Unavailable(wish.extension.to_string()));
+        }
+        Ok(())
+    }
+
+    /// Routes the customer, who has answered on `leg`. Returns how the call ends if that fails.
+    pub(crate) fn route_answered_customer(
+        &mut self,
+        (id, leg): (CallId, LegId),
+        destination: Destination,
+    ) -> Option<(Disposition, Cause)> {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get_mut(&id)?;
+        call.returned_at = now;
+        let first = call.customer_first.as_mut()?;
+        first.answered = Some(leg);
+        let auto_answer = first.auto_answer;
+        self.restart_ring_timeout(id);
+        match destination {
+            Destination::Extension(extension) => {
+                let ending = self.route_to_extension(id, &extension, None);
+                let role = LegRole::Extension(extension);
+                for leg in &mut self.state.calls.get_mut(&id)?.legs {
+                    leg.answers |= auto_answer && leg.role == role;
+                }
+                ending
+            }
+            other if is_internal(&other) => self.route_call(id, other, None),
+            _ => Some((Disposition::Rejected, Cause::REMOVED)),
+        }
+    }
+
+    /// Makes the originating extension the caller once it answers, so that the rest is an ordinary outbound call. `None`
+    /// for any other answer.
+    pub(crate) fn connect_originator(&mut self, id: CallId, own: LegId) -> Option<()> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.transfers.is_empty())?;
+        let customer = call.customer_first.as_ref()?.answered?;
+        let role = LegRole::Extension(call.from.extension.clone()?);
+        if call.leg(own)?.role != role || call.caller()?.id != customer {
+            return None;
+        }
+        let call = self.state.calls.get_mut(&id)?;
+        call.leg_mut(own)?.role = LegRole::Caller;
+        call.move_leg_first(own);
+        self.bridge(id, customer);
+        Some(())
+    }
+}
+
+fn is_internal(destination: &Destination) -> bool {
+    matches!(
+        destination,
+        Destination::Queue { .. }
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Closed(_)
+    )
+}

@@ -1,0 +1,198 @@
+//! Calls that go on from an extension to another number: because the extension forwards them
+//! (`reach`), or because a phone that rang names another number (3xx, RFC 3261
+//! §8.1.3.4). The caller never hears of it.
+//!
+//! Invariants: a forward leads only where the forwarding extension may dial itself, never to an
+//! emergency number, and never to an extension where the call has been; so many extensions may
+//! forward a call one after the other and no more; the other phones of an extension ring on when
+//! one of them forwards.
+
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{
+    Caller, Cause, DesiredLegState, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, LegId, QueueName};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::calls::is_ringing_leg;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_state::pbx::forward::is_forwarded_by;
+
+use crate::Engine;
+
+impl Engine {
+    /// Notes where a phone sends its calls, best first. To be called before its leg ends.
+    pub(crate) fn record_redirect(&mut self, id: CallId, leg: LegId, to: Vec<String>) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        // A cancelled leg is not forwarded.
+        let row = call.leg(leg).filter(|leg| is_ringing_leg(leg));
+        let Some(LegRole::Extension(by)) = row.map(|leg| leg.role.clone()) else {
+            // Agents' phones do not forward: an agent who does not take an offer has no say in
+            // where the caller goes.
+            return;
+        };
+        if to.is_empty() || !call.may_forward() {
+            return;
+        }
+        let via = row.and_then(|leg| leg.forwarded.as_ref());
+        let earlier = via.map(ForwardInfo::forwarders).unwrap_or_default();
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let known = call.forward.take().filter(|forward| forward.by == by);
+        let mut forward = known.unwrap_or(ForwardTargets {
+            by,
+            to: Vec::new(),
+            why: ForwardReason::Phone,
+            earlier,
+        });
+        for number in to {
+            if !forward.to.contains(&number) && forward.to.len() < limits::FORWARDS_PER_CALL {
+                forward.to.push(number);
+            }
+        }
+        call.forward = Some(forward);
+    }
+
+    /// Notes a forward that the call cannot follow, so that its record and events name the number: once, however
+    /// often it is tried. Two extensions may forward to each other on purpose, which is no mistake.
+    pub(crate) fn record_failed_forward(&mut self, id: CallId, forwarded: &ForwardInfo) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let ForwardInfo { by, to, why, .. } = forwarded;
+        let known = &call.not_forwarded;
+        let is_known = |one: &ForwardInfo| one.by == *by && one.to == *to && one.why == *why;
+        if known.len() >= limits::FORWARDS_PER_CALL || known.iter().any(is_known) {
+            return;
+        }
+        if let (ForwardReason::Set(_), Destination::Extension(there)) =
+            (why, self.route_forward(id, by, to))
+            && self.is_forwarding_loop(id, &there, forwarded)
+        {
+            return;
+        }
+        let noted = ForwardInfo::new(by, to, *why, None);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.not_forwarded.push(noted);
+        }
+        let fields = [
+            ("by", Value::from(by.as_str())),
+            ("to", to.as_str().into()),
+            ("why", why.as_str().into()),
+        ];
+        self.event("call.not_forwarded", id, fields);
+    }
+
+    /// Takes the next number out of the list. One that ends the ringing, because it leads into a
+    /// queue for example, has to wait until the other phones have stopped.
+    pub(crate) fn next_forward(&mut self, id: CallId) -> Option<ForwardInfo> {
+        let call = self.state.calls.get(&id)?;
+        let forward = call.forward.as_ref()?;
+        let to = forward.to.first()?;
+        if !call.may_forward() || is_forwarded_by(call, &forward.by) {
+            return None;
+        }
+        let alone = !call.legs.iter().any(is_ringing_leg);
+        let goes_beside = matches!(
+            self.route_forward(id, &forward.by, to),
+            Destination::Extension(_) | Destination::Trunk { .. } | Destination::Refused(_)
+        );
+        if !alone && !goes_beside {
+            return None;
+        }
+        self.state.calls.get_mut(&id)?.forward.as_mut()?.pop_next()
+    }
+
+    /// Where a number leads for the extension that forwards.
+    pub(crate) fn route_forward(&self, id: CallId, by: &Extension, to: &str) -> Destination {
+        let call = self.state.calls.get(&id);
+        let found = call.and_then(|call| Some((&call.tenant, self.site(&call.tenant)?)));
+        let Some((tenant, site)) = found else {
+            return Destination::Refused(Cause::FORBIDDEN);
+        };
+        let from = Caller::from_extension(by.clone());
+        let routed = route(site, |hours| self.is_open(tenant, hours), &from, to);
+        self.or_direct_voicemail(site, &from, to, routed)
+    }
+
+    /// True if a caller has left this queue within the present command.
+    pub(crate) fn has_just_left_queue(&self, id: CallId, queue: &QueueName) -> bool {
+        let call = self.state.calls.get(&id);
+        let mut exits = call.into_iter().flat_map(|call| &call.exits);
+        exits.any(|exit| exit.queue == *queue && exit.at == self.state.meta.now)
+    }
+
+    /// True if a call that was forwarded like this has been at an extension before: it called,
+    /// rang, or forwarded the call.
+    pub(crate) fn is_forwarding_loop(
+        &self,
+        id: CallId,
+        extension: &Extension,
+        forwarded: &ForwardInfo,
+    ) -> bool {
+        let Some(call) = self.state.calls.get(&id) else {
+            return false;
+        };
+        let is_there = |leg: &LegRow| match &leg.role {
+            LegRole::Extension(own) => {
+                own == extension && (leg.is_live() || leg.started_at >= call.returned_at)
+            }
+            _ => leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(extension),
+        };
+        let mut forwarders = forwarded.forwarders().into_iter();
+        forwarders.any(|one| one.by == *extension) || call.legs.iter().any(is_there)
+    }
+
+    /// The phones that ring for a call are to stop: it goes elsewhere.
+    pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
+        let call = self.state.calls.get_mut(&id);
+        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        for leg in legs.filter(|leg| is_ringing_leg(leg)) {
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+        }
+    }
+
+    /// Phones ring for a call that was forwarded: for as long as for any other.
+    pub(crate) fn restart_ring_timeout(&mut self, id: CallId) {
+        let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::ringing(until);
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+
+    /// Puts a number back to which the call was forwarded: the attempt did not fail, its node was
+    /// lost.
+    pub(crate) fn requeue_forward(&mut self, id: CallId, forwarded: Option<&ForwardInfo>) {
+        let call = self.state.calls.get_mut(&id);
+        let Some((call, forwarded)) = call.zip(forwarded) else {
+            return;
+        };
+        let known = call.forward.take();
+        let known = known.filter(|forward| forward.by == forwarded.by);
+        let mut forward = known.unwrap_or_else(|| ForwardTargets {
+            by: forwarded.by.clone(),
+            to: Vec::new(),
+            why: forwarded.why,
+            earlier: forwarded.earlier.clone(),
+        });
+        forward.to.insert(0, forwarded.to.clone());
+        call.forward = Some(forward);
+    }
+
+    /// Notes on a leg which extension sent the call there.
+    pub(crate) fn mark_forwarded(&mut self, id: CallId, leg: LegId, forwarded: ForwardInfo) {
+        if let Some(leg) = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg))
+        {
+            leg.forwarded = Some(forwarded);
+        }
+    }
+}

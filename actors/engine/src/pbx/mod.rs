@@ -1,0 +1,26 @@
+//! PBX features: the rules that `apply` runs.
+
+mod blf;
+mod blocklist;
+mod business_hours;
+mod click_to_dial;
+mod customer_first;
+mod external_legs;
+mod follow_me;
+mod forward;
+mod forwarding_settings;
+mod moderation;
+mod night_mode;
+mod no_answer;
+mod parking;
+mod pickup;
+mod provisioning;
+mod reachability;
+mod registrations;
+mod ring_group;
+mod ring_phones;
+mod room_transfer;
+mod stages;
+mod station;
+pub(crate) mod transfer;
+mod transfer_completion;

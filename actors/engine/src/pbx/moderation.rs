@@ -1,0 +1,204 @@
+//! The conference moderator: waiting for one, ending with the last one, and lock, mute and remove by DTMF.
+//!
+//! Invariant: a room without a moderator is neither locked nor muted, since nobody could undo that.
+
+use strowger_model::call::{CallRow, Cause};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::ivr::speech::Announcement;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::moderation::{LOCK, MUTE, MUTE_ALL, Moderation, REMOVE_LAST, Seat};
+use strowger_model::site::RoomSpec;
+
+use crate::Engine;
+
+impl Engine {
+    /// The configuration of the room that a call is in.
+    fn current_room(&self, id: CallId) -> Option<&RoomSpec> {
+        let call = self.state.calls.get(&id)?;
+        self.site(&call.tenant)?.room(call.room()?)
+    }
+
+    /// Seats a party that has entered a room, if that is moderated.
+    pub(crate) fn take_seat(&mut self, id: CallId, leg: LegId, is_moderator: bool) -> Option<()> {
+        let spec = self.current_room(id).cloned().unwrap_or_default();
+        let conference = self.state.calls.get_mut(&id)?.conference_mut()?;
+        if spec.moderator_pin.is_some() && conference.moderation.is_none() {
+            conference.moderation = Some(Box::new(Moderation {
+                language: spec.language,
+                seats: conference
+                    .parties
+                    .iter()
+                    .map(|leg| (*leg, Seat::default()))
+                    .collect(),
+                // A configuration change does not interrupt a running conference.
+                is_waiting: conference.parties.len() == 1,
+                ..Moderation::default()
+            }));
+        }
+        let room = conference.moderation.as_mut()?;
+        if room.is_waiting && (is_moderator || !spec.wait_for_moderator) {
+            room.is_waiting = false;
+            room.participants_mut().for_each(|seat| seat.prompt = None);
+        }
+        let prompt = if room.is_waiting {
+            Some(Announcement::RoomWaiting)
+        } else {
+            (room.is_all_muted && !is_moderator).then_some(Announcement::Muted)
+        };
+        room.seats.insert(
+            leg,
+            Seat {
+                is_moderator,
+                prompt,
+                ..Seat::default()
+            },
+        );
+        if is_moderator {
+            self.moderation_event(id, "moderator_joined", leg);
+        }
+        Some(())
+    }
+
+    /// A party has left a room, perhaps as its last moderator. `end_with_moderator` applies only if `may_end`.
+    pub(crate) fn vacate_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
+        let spec = self.current_room(id).cloned().unwrap_or_default();
+        let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
+        let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
+        if !room.seats.remove(&leg)?.is_moderator || room.has_moderator() {
+            return None;
+        }
+        (room.is_locked, room.is_waiting) = (false, spec.wait_for_moderator);
+        let was_all_muted = std::mem::take(&mut room.is_all_muted);
+        for seat in room.participants_mut() {
+            // No microphone opens unannounced.
+            seat.is_muted |= was_all_muted;
+            if may_end && spec.end_with_moderator {
+                (seat.prompt, seat.leaves_by) = (Some(Announcement::RoomEnded), Some(until));
+            } else if spec.wait_for_moderator {
+                seat.prompt = Some(Announcement::RoomWaiting);
+            }
+        }
+        if may_end && spec.end_with_moderator {
+            self.state.set_deadline(until, Deadline::Call(id));
+        }
+        Some(())
+    }
+
+    /// Runs a keypad control; `None` if the leg has no such control.
+    pub(crate) fn run_room_control(&mut self, id: CallId, leg: LegId, digits: &str) -> Option<()> {
+        self.state
+            .calls
+            .get(&id)?
+            .moderation()
+            .filter(|room| room.controls(leg).contains(&digits))?;
+        let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
+        let (prompt, action) = match digits {
+            MUTE if room.is_all_muted && !room.is_moderator(leg) => {
+                room.seats.get_mut(&leg)?.prompt = Some(Announcement::AllMuted);
+                return Some(());
+            }
+            MUTE => {
+                let seat = room.seats.get_mut(&leg)?;
+                seat.is_muted = !seat.is_muted;
+                if seat.is_muted {
+                    (Announcement::Muted, "muted")
+                } else {
+                    (Announcement::Unmuted, "unmuted")
+                }
+            }
+            LOCK => {
+                room.is_locked = !room.is_locked;
+                if room.is_locked {
+                    (Announcement::RoomLocked, "locked")
+                } else {
+                    (Announcement::RoomUnlocked, "unlocked")
+                }
+            }
+            MUTE_ALL => {
+                room.is_all_muted = !room.is_all_muted;
+                let result = if room.is_all_muted {
+                    (Announcement::AllMuted, "all_muted")
+                } else {
+                    (Announcement::AllUnmuted, "all_unmuted")
+                };
+                for seat in room.participants_mut().filter(|seat| !seat.is_muted) {
+                    seat.prompt = Some(result.0);
+                }
+                result
+            }
+            REMOVE_LAST => {
+                self.remove_last_participant(id);
+                return Some(());
+            }
+            _ => return None,
+        };
+        room.seats.get_mut(&leg)?.prompt = Some(prompt);
+        self.moderation_event(id, action, leg);
+        Some(())
+    }
+
+    /// A leg has heard its prompt, and returns to the conference or is disconnected.
+    pub(crate) fn room_prompt_finished(&mut self, id: CallId, leg: LegId) -> Option<()> {
+        if self
+            .state
+            .calls
+            .get(&id)?
+            .moderation()?
+            .seats
+            .get(&leg)?
+            .leaves_by
+            .is_some()
+        {
+            self.mark_ending(id, leg, Cause::NORMAL);
+        } else {
+            self.state
+                .calls
+                .get_mut(&id)?
+                .moderation_mut()?
+                .seats
+                .get_mut(&leg)?
+                .prompt = None;
+        }
+        Some(())
+    }
+
+    /// Disconnects the parties whose final prompt has timed out.
+    pub(crate) fn seats_due(&mut self, id: CallId) {
+        let room = self.state.calls.get(&id).and_then(CallRow::moderation);
+        let seats = room.into_iter().flat_map(|room| &room.seats);
+        let due =
+            seats.filter(|(_, seat)| seat.leaves_by.is_some_and(|at| at <= self.state.meta.now));
+        for leg in due.map(|(leg, _)| *leg).collect::<Vec<_>>() {
+            self.mark_ending(id, leg, Cause::NORMAL);
+        }
+    }
+
+    fn remove_last_participant(&mut self, id: CallId) -> Option<()> {
+        let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
+        let call = self.state.calls.get_mut(&id)?;
+        let seats = &call.moderation()?.seats;
+        let last = *call
+            .conference()?
+            .parties
+            .iter()
+            .rfind(|leg| seats.get(*leg).is_some_and(Seat::is_participant))?;
+        let seat = call.moderation_mut()?.seats.get_mut(&last)?;
+        (seat.prompt, seat.leaves_by) = (Some(Announcement::RemovedFromRoom), Some(until));
+        self.state.set_deadline(until, Deadline::Call(id));
+        self.moderation_event(id, "removed", last);
+        Some(())
+    }
+
+    fn moderation_event(&mut self, id: CallId, action: &str, leg: LegId) {
+        self.event(
+            "call.moderated",
+            id,
+            [
+                ("action", Value::from(action)),
+                ("leg", leg.to_string().into()),
+            ],
+        );
+    }
+}

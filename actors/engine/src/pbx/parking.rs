@@ -1,0 +1,135 @@
+//! Parking places: a party waits there until somebody dials the place, or until it comes back.
+//!
+//! Invariants: two calls are never parked at one place; no party can take all places.
+
+use std::collections::BTreeSet;
+
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{CallRow, Cause, DesiredLegState};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, TenantId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::TransferProgress;
+
+use crate::Engine;
+
+impl Engine {
+    /// True if the extension that has begun this call holds the other party of a talk.
+    pub(crate) fn has_party_on_hold(&self, id: CallId) -> bool {
+        let Some(own) = self.state.calls.get(&id) else {
+            return false;
+        };
+        if own.from.extension.is_none() {
+            return false;
+        }
+        let others = self.state.calls.values();
+        let mut others = others.filter(|call| call.id != id && call.tenant == own.tenant);
+        others.any(|call| {
+            let mut holding = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
+            holding.any(|leg| self.party_at(call, leg).extension == own.from.extension)
+        })
+    }
+
+    /// A phone has dialled a free place as the first step of an attended transfer. It is answered and hears music,
+    /// until its transfer button parks the party that it holds.
+    pub(crate) fn await_parking(&mut self, id: CallId) {
+        let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::ringing(until);
+            if let Some(caller) = call.legs.first_mut() {
+                caller.want = DesiredLegState::Answer;
+            }
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+
+    /// Parks the party that was passed on. Its phones ring no more.
+    pub(crate) fn park(&mut self, id: CallId, place: String, return_ms: u64) {
+        let until = self.state.meta.now.plus(return_ms);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let by = call.transfers.last().map(|last| last.by.clone());
+        for leg in call.legs.iter_mut().skip(1) {
+            if leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor() {
+                leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+            }
+        }
+        // Phones that rang in vain for a party that came back would fill the row.
+        call.prune_unanswered_legs();
+        call.stage = Stage::parked(place.clone(), until);
+        self.state.set_deadline(until, Deadline::Call(id));
+        let fields = [("place", Value::from(place)), ("by", by.into())];
+        self.event("call.parked", id, fields);
+    }
+
+    /// Updates the BLF key of an ending call's slot: the row may be gone by the end of the entry.
+    pub(crate) fn wake_slot_watchers(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let slot = call.and_then(|call| {
+            Some((
+                call.tenant.clone(),
+                Extension::from(self.parking_slot(call)?),
+            ))
+        });
+        if let Some(slot) = slot {
+            self.wake_watchers(&slot);
+        }
+    }
+
+    /// The slots that are occupied or reserved.
+    pub(crate) fn taken_slots(&self, tenant: &TenantId) -> BTreeSet<&str> {
+        let calls = self
+            .state
+            .calls
+            .values()
+            .filter(|call| call.tenant == *tenant);
+        calls
+            .filter_map(|call| self.parking_slot(call).or(call.reserved_slot()))
+            .collect()
+    }
+
+    /// The slots that this party, as transfers name it, has filled or reserved.
+    pub(crate) fn parked_by(&self, tenant: &TenantId, by: &str) -> usize {
+        let is_own = |call: &&CallRow| {
+            let last = call.transfers.last();
+            let is_by = last.is_some_and(|last| last.by == by);
+            let reserves = call.from.number == by && call.reserved_slot().is_some();
+            call.tenant == *tenant && (reserves || is_by && self.parking_slot(call).is_some())
+        };
+        self.state.calls.values().filter(is_own).count()
+    }
+
+    /// Parks the party that is being passed on.
+    pub(crate) fn park_at(&mut self, id: CallId, place: &str) -> Result<(), Cause> {
+        let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
+        let return_ms = self.park_timeout_ms(&call.tenant, place);
+        let return_ms = return_ms.ok_or(Cause::UNKNOWN_NUMBER)?;
+        if self.taken_slots(&call.tenant).contains(place) {
+            return Err(Cause::PLACE_TAKEN);
+        }
+        let by = call.transfers.last().map(|last| last.by.as_str());
+        if self.parked_by(&call.tenant, by.unwrap_or_default()) >= limits::PARKED_PER_PARTY {
+            return Err(Cause::MANY_PARKED);
+        }
+        self.release_transferor(id);
+        self.park(id, place.to_owned(), return_ms);
+        Ok(())
+    }
+
+    /// Nobody has answered a party that came back from its parking place: it is parked there again.
+    /// False if the site has no such place.
+    pub(crate) fn park_again(&mut self, id: CallId) -> bool {
+        let call = self.state.calls.get(&id);
+        let place = call.and_then(|call| Some((&call.tenant, &call.transfers.last()?.to)));
+        let Some((return_ms, place)) =
+            place.and_then(|(tenant, to)| Some((self.park_timeout_ms(tenant, to)?, to.clone())))
+        else {
+            return false;
+        };
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
+        self.park(id, place, return_ms);
+        true
+    }
+}

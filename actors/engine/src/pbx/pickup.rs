@@ -1,0 +1,184 @@
+//! Calls that somebody else takes up: one that rings at a colleague (`*8`), one at a parking place, and
+//! one that an INVITE with Replaces names (RFC 3891).
+//!
+//! Invariants: a call is taken up once, by the first commit that does so; an extension with a pickup
+//! group shares its calls with that group only; a call is picked up only after it has rung long
+//! enough for a person to do so; a talk is taken up only by a party of it, at another phone.
+
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::stage::Pickup;
+use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
+use strowger_model::ids::{CallId, Extension, LegId, TenantKey};
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use crate::Engine;
+
+impl Engine {
+    /// Since when phones of an extension ring for this call; `None` if they do not, or if `by` cannot pick such a call up.
+    fn rings_at(
+        &self,
+        call: &CallRow,
+        station: &TenantKey<Extension>,
+        by: &Extension,
+    ) -> Option<TimeMs> {
+        let rings = |leg: &&LegRow| {
+            let is_free = match leg.role {
+                LegRole::Extension(_) => call.is_ringing() && call.emergency.is_none(),
+                LegRole::Agent(_) => self.may_pick_up_queued(call, by),
+                LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+            };
+            is_free
+                && leg.is_live()
+                && leg.want == DesiredLegState::Alert
+                && self.is_leg_at(call, leg, station)
+        };
+        call.legs
+            .iter()
+            .filter(rings)
+            .map(|leg| leg.started_at)
+            .min()
+    }
+
+    /// True when an extension may pick up the calls of another one.
+    fn may_pick_up(&self, by: &TenantKey<Extension>, of: &Extension) -> bool {
+        let site = self.site(&by.0);
+        let group =
+            |extension| site.and_then(|site| site.extensions.get(extension)?.pickup.as_ref());
+        group(of).is_none_or(|group_of| group(&by.1) == Some(group_of))
+    }
+
+    /// True when a call that rings since then can be picked up.
+    fn has_rung_enough(&self, since: TimeMs) -> bool {
+        self.state.meta.now.since(since) >= limits::PICKUP_AFTER_MS
+    }
+
+    /// The call that has rung longest at this extension, or in the pickup group of `by`.
+    fn rung_call(&self, by: &TenantKey<Extension>, of: Option<&Extension>) -> Option<CallId> {
+        let site = self.site(&by.0)?;
+        let in_group = |extension: &Extension| {
+            let spec = site.extensions.get(extension);
+            spec.is_some_and(|spec| spec.pickup.is_some())
+        };
+        let is_meant = |extension: &Extension| match of {
+            Some(of) => of == extension,
+            None => in_group(extension),
+        };
+        let stations = self
+            .state
+            .occupied
+            .keys()
+            .chain(self.state.stations.keys())
+            .filter(|(tenant, extension)| {
+                *tenant == by.0 && is_meant(extension) && self.may_pick_up(by, extension)
+            });
+        let rung = stations.flat_map(|station| {
+            let calls = self.calls_at(station);
+            let others =
+                calls.filter(|call| self.served_party(call).extension.as_ref() != Some(&by.1));
+            others.filter_map(move |call| Some((self.rings_at(call, station, &by.1)?, call.id)))
+        });
+        let first = rung.min().filter(|(since, _)| self.has_rung_enough(*since));
+        first.map(|(_, call)| call)
+    }
+
+    /// The caller has dialled the pickup code, alone or with an extension behind it. Returns how the
+    /// call ends if nothing rings there.
+    pub(crate) fn pick_up(
+        &mut self,
+        id: CallId,
+        by: &TenantKey<Extension>,
+        of: Option<&Extension>,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.rung_call(by, of);
+        self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
+    }
+
+    /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
+    /// holds nobody who could be.
+    pub(crate) fn retrieve_parked(
+        &mut self,
+        id: CallId,
+        place: &str,
+    ) -> Option<(Disposition, Cause)> {
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        if self.site(&tenant)?.is_parking_lot(place) {
+            return self
+                .reserve_slot(id, place)
+                .err()
+                .map(|cause| (Disposition::Rejected, cause));
+        }
+        let call = self.parked_call(&tenant, place);
+        if call.is_none() && self.has_party_on_hold(id) {
+            self.await_parking(id);
+            return None;
+        }
+        self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
+    }
+
+    /// The caller wants the place of a leg of another call. Returns how the call ends if the caller
+    /// may not have it.
+    pub(crate) fn pick_up_leg(
+        &mut self,
+        id: CallId,
+        other: OtherLeg,
+    ) -> Option<(Disposition, Cause)> {
+        match self.replaced(id, other) {
+            Ok(replaces) => self.fetch_call(id, Ok(other.call), replaces),
+            Err(cause) => self.fetch_call(id, Err(cause), None),
+        }
+    }
+
+    fn fetch_call(
+        &mut self,
+        id: CallId,
+        call: Result<CallId, Cause>,
+        replaces: Option<LegId>,
+    ) -> Option<(Disposition, Cause)> {
+        match call {
+            Ok(call) => {
+                self.start_pickup(id, Pickup { call, replaces });
+                None
+            }
+            Err(cause) => Some((Disposition::Rejected, cause)),
+        }
+    }
+
+    /// The leg whose place the caller gets; `None` if that leg only rings.
+    fn replaced(&self, id: CallId, other: OtherLeg) -> Result<Option<LegId>, Cause> {
+        let gone = Cause::NO_DIALOG;
+        let own = self.state.calls.get(&id).ok_or(gone)?;
+        let call = self.state.calls.get(&other.call);
+        let call = call.filter(|call| call.tenant == own.tenant).ok_or(gone)?;
+        let leg = call
+            .leg(other.leg)
+            .filter(|leg| leg.is_live())
+            .ok_or(gone)?;
+        let by = own.from.extension.clone();
+        let is_called = matches!(leg.role, LegRole::Extension(_))
+            || matches!(leg.role, LegRole::Agent(_)) && self.has_level(3);
+        if is_called
+            && let Some(rung) = &self.party_at(call, leg).extension
+            && leg.want == DesiredLegState::Alert
+        {
+            let by = (own.tenant.clone(), by.ok_or(Cause::FORBIDDEN)?);
+            let is_own = self.served_party(call).extension.as_ref() == Some(&by.1);
+            let since = self
+                .rings_at(call, &(by.0.clone(), rung.clone()), &by.1)
+                .ok_or(Cause::FORBIDDEN)?;
+            if is_own || !self.may_pick_up(&by, rung) {
+                return Err(Cause::FORBIDDEN);
+            }
+            let may = self.has_rung_enough(since);
+            return may.then_some(None).ok_or(Cause::NOTHING_THERE);
+        }
+        let trunk = own.caller().and_then(|caller| State::trunk_of(own, caller));
+        let is_own = by.is_some() && by == self.party_at(call, leg).extension
+            || trunk.is_some() && leg.external.is_none() && trunk == State::trunk_of(call, leg);
+        let talks = call.connected_legs().any(|one| one.id == leg.id);
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
+        let may = is_own && talks && is_free && leg.answered_at.is_some();
+        may.then_some(Some(leg.id)).ok_or(Cause::FORBIDDEN)
+    }
+}

@@ -1,0 +1,212 @@
+//! Phones that get their settings from the exchange: added, removed, and given their password.
+//!
+//! That a phone got its password is committed before the phone hears it. So no other device gets
+//! that password later, whichever node it asks.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::ids::{Extension, Mac, TenantKey};
+use strowger_model::keys::{phone_secret, secret_key};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::provisioning::{PasswordFetch, PhoneRow, PhoneSpec};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::Site;
+
+use crate::Engine;
+use crate::cluster::nodes::RemovalMode;
+
+impl Engine {
+    /// Adds phones, or changes those that are there if `replace` is set: all of them, or none.
+    pub(crate) fn add_phones(&mut self, phones: Vec<PhoneSpec>, replace: bool) -> Reply {
+        if let Err(refusal) = self.check_phones(&phones, replace) {
+            return Reply::Refused(refusal);
+        }
+        let (mut added, mut changed) = (0, 0);
+        for spec in phones {
+            let mac = spec.mac;
+            match self.state.phones.get(&mac).map(|known| &known.spec) {
+                None => {
+                    added += 1;
+                    self.state.phones.insert(PhoneRow {
+                        spec,
+                        added_at: self.state.meta.now,
+                        added_by: self.state.batch.author.clone().unwrap_or_default(),
+                        is_due: true,
+                        fetched: None,
+                    });
+                    self.phone_event("phone.added", mac, None);
+                }
+                Some(known) if *known == spec => {}
+                Some(known) => {
+                    changed += 1;
+                    let mut extensions = spec.extensions.iter();
+                    let has_new_line = extensions.any(|one| !known.extensions.contains(one));
+                    if let Some(row) = self.state.phones.get_mut(&mac) {
+                        // The phone has no password for a line that it did not have before.
+                        row.is_due |= has_new_line;
+                        row.spec = spec;
+                    }
+                    self.phone_event("phone.changed", mac, None);
+                }
+            }
+        }
+        Reply::Phones { added, changed }
+    }
+
+    fn check_phones(&self, phones: &[PhoneSpec], replace: bool) -> Result<(), Rejection> {
+        let conflict = |what: String| Err(Rejection::Conflict(what));
+        let most = limits::PHONES_PER_COMMAND;
+        if phones.len() > most {
+            return conflict(format!("more than {most} phones at once"));
+        }
+        let mut new = BTreeSet::new();
+        let mut named = BTreeSet::new();
+        for spec in phones {
+            let (mac, tenant) = (spec.mac, &spec.tenant);
+            spec.validate().map_err(Rejection::Conflict)?;
+            if !named.insert(mac) {
+                return conflict(format!("phone {mac} is there twice"));
+            }
+            let site = self.site(tenant);
+            let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+            if let Some(unknown) = spec.unknown_reference(site) {
+                return Err(Rejection::NotFound(unknown));
+            }
+            match self.state.phones.get(&mac) {
+                None => {
+                    new.insert(mac);
+                }
+                Some(known) if replace && known.spec.tenant == *tenant => {}
+                Some(_) => return conflict(format!("phone {mac} is there already")),
+            }
+        }
+        if self.state.phones.len() + new.len() > limits::PHONES {
+            let most = limits::PHONES;
+            return conflict(format!("there can be {most} phones at most; remove some"));
+        }
+        Ok(())
+    }
+
+    /// Removes a phone, and its password with it.
+    pub(crate) fn remove_phone(&mut self, phone: Mac) -> Reply {
+        let Some(row) = self.state.phones.remove(&phone) else {
+            return no_phone(phone);
+        };
+        let secret = (row.spec.tenant, phone_secret(phone));
+        self.state.batch.secrets.push((secret, None));
+        self.event("phone.removed", phone, []);
+        Reply::Done
+    }
+
+    /// Lets a phone fetch a password once more. The present one is valid until then.
+    pub(crate) fn renew_phone_password(&mut self, phone: Mac) -> Reply {
+        let Some(row) = self.state.phones.get_mut(&phone) else {
+            return no_phone(phone);
+        };
+        row.is_due = true;
+        self.event("phone.renewed", phone, []);
+        Reply::Done
+    }
+
+    /// A phone fetches its settings. It gets the new password if one is due. If the same address
+    /// got it a moment ago, it gets it again: the answer may have been lost.
+    pub(crate) fn provision_phone(
+        &mut self,
+        rows: &dyn Rows,
+        phone: Mac,
+        from: IpAddr,
+        secret: Vec<u8>,
+    ) -> Reply {
+        let now = self.state.meta.now;
+        let Some(row) = self.state.phones.get(&phone) else {
+            return no_phone(phone);
+        };
+        let key = (row.spec.tenant.clone(), phone_secret(phone));
+        if !row.is_due {
+            let again = row.can_fetch_password(from, now);
+            let secret = again.then(|| self.sealed_secret(rows, &key)).flatten();
+            return Reply::PhoneSettings { secret };
+        }
+        if secret.is_empty() || secret.len() > limits::PHONE_SECRET_BYTES {
+            return Reply::Refused(Rejection::Conflict("that is no sealed password".into()));
+        }
+        if let Some(row) = self.state.phones.get_mut(&phone) {
+            row.is_due = false;
+            row.fetched = Some(PasswordFetch { at: now, from });
+        }
+        self.state.batch.secrets.push((key, Some(secret.clone())));
+        self.phone_event("phone.fetched", phone, Some(from));
+        Reply::PhoneSettings {
+            secret: Some(secret),
+        }
+    }
+
+    /// A sealed secret, as the entry being applied has left it so far.
+    pub(crate) fn sealed_secret(
+        &self,
+        rows: &dyn Rows,
+        key: &TenantKey<Extension>,
+    ) -> Option<Vec<u8>> {
+        let mut written = self.state.batch.secrets.iter().rev();
+        match written.find(|(other, _)| other == key) {
+            Some((_, secret)) => secret.clone(),
+            None => rows.get(Table::Secret, &secret_key(&key.0, &key.1)),
+        }
+    }
+
+    /// Takes the extensions that are not in the site any more from their phones, and removes phones
+    /// that have none left. If another person gets an extension of the same number later, an old
+    /// phone must not ring for that person.
+    pub(crate) fn reconcile_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
+        if leaving == RemovalMode::Kept {
+            return;
+        }
+        let is_there = |extension: &Extension| site.extensions.contains_key(extension);
+        let loses = |row: &&PhoneRow| {
+            row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there)
+        };
+        let losing = self.state.phones.values().filter(loses);
+        let losing: Vec<Mac> = losing.map(|row| row.spec.mac).collect();
+        for phone in losing {
+            let left = self.state.phones.get_mut(&phone).map_or(0, |row| {
+                row.spec.extensions.retain(is_there);
+                row.spec.extensions.len()
+            });
+            if left == 0 {
+                self.remove_phone(phone);
+            } else {
+                self.phone_event("phone.changed", phone, None);
+            }
+        }
+    }
+
+    /// The cluster was founded from a backup. Phones whose passwords were lost with the key of the
+    /// old cluster fetch new ones.
+    pub(crate) fn reprovision_after_restore(&mut self, rows: &dyn Rows) {
+        let is_lost = |row: &&PhoneRow| {
+            let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
+            !row.is_due && self.sealed_secret(rows, &key).is_none()
+        };
+        let lost = self.state.phones.values().filter(is_lost);
+        let lost: Vec<Mac> = lost.map(|row| row.spec.mac).collect();
+        for phone in lost {
+            self.renew_phone_password(phone);
+        }
+    }
+
+    fn phone_event(&mut self, kind: &str, phone: Mac, from: Option<IpAddr>) {
+        let extension = self.state.phones.get(&phone);
+        let extension = extension.and_then(|row| row.spec.extensions.first());
+        let extension = extension.map(|extension| ("extension", extension.as_str().into()));
+        let from = from.map(|from| ("address", Value::from(from.to_string())));
+        let fields: Vec<_> = extension.into_iter().chain(from).collect();
+        self.event(kind, phone, fields);
+    }
+}
+
+fn no_phone(phone: Mac) -> Reply {
+    Reply::Refused(Rejection::NotFound(format!("phone {phone}")))
+}

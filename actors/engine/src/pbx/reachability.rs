@@ -1,0 +1,191 @@
+//! Phones that stop answering and answer again.
+
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::call::Cause;
+use strowger_model::command::{PhoneProbeResult, Rejection, Reply};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, Extension, TenantKey};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::phone::{PhoneName, UnreachablePhoneRow};
+use strowger_model::pbx::registration::Binding;
+use strowger_model::site::Site;
+
+use crate::Engine;
+
+impl Engine {
+    /// A phone was seen to answer again, or to answer no more.
+    pub(crate) fn update_phone_reachability(&mut self, seen: PhoneProbeResult) -> Reply {
+        let key = (seen.tenant, seen.phone);
+        let site = self.site(&key.0);
+        if !site.is_some_and(|site| is_checked(site, &key.1)) {
+            return Reply::Refused(Rejection::NotFound(key.1.to_string()));
+        }
+        let Some(contact) = seen.contact else {
+            self.note_phone(key, seen.failed);
+            return Reply::Done;
+        };
+        if let PhoneName::Extension(extension) = key.1 {
+            let is_asked = |binding: &Binding| binding.contact == contact;
+            self.set_contacts_unresponsive(&(key.0, extension), is_asked, seen.failed.is_some());
+        }
+        Reply::Done
+    }
+
+    /// A phone of this extension has started, or somebody uses it: it is there, even if the one before was not.
+    pub(crate) fn mark_phone_reachable(&mut self, station: &TenantKey<Extension>) {
+        let phone = PhoneName::Extension(station.1.clone());
+        self.note_phone((station.0.clone(), phone), None);
+        for agent in self
+            .state
+            .stations
+            .get(station)
+            .cloned()
+            .unwrap_or_default()
+        {
+            let key = (station.0.clone(), agent);
+            let rests = |agent: &AgentRow| agent.unreachable_until.is_some();
+            if self.state.agents.get(&key).is_some_and(rests)
+                && let Some(agent) = self.state.agents.get_mut(&key)
+            {
+                agent.unreachable_until = None;
+            }
+        }
+    }
+
+    fn note_phone(&mut self, key: TenantKey<PhoneName>, failed: Option<u16>) {
+        let (known, now) = (self.state.failing.contains_key(&key), self.state.meta.now);
+        match failed {
+            Some(status) if !known => {
+                let row = UnreachablePhoneRow {
+                    tenant: key.0.clone(),
+                    phone: key.1.clone(),
+                    status,
+                    since: now,
+                };
+                let fields = [("reason", Value::from(row.reason()))];
+                self.event("phone.failed", &key.1, fields);
+                self.state.failing.insert(row);
+            }
+            None if known => {
+                self.state.failing.remove(&key);
+                self.event("phone.answers", &key.1, []);
+            }
+            _ => return,
+        }
+        self.touch_phone(&key);
+    }
+
+    fn touch_phone(&mut self, key: &TenantKey<PhoneName>) {
+        match &key.1 {
+            PhoneName::Extension(extension) => {
+                self.touch_station(&(key.0.clone(), extension.clone()));
+            }
+            PhoneName::Agent(agent) => {
+                self.state
+                    .agents
+                    .mark_pending(&(key.0.clone(), agent.clone()));
+            }
+        }
+    }
+
+    /// Forgets that a phone fails, because it is gone.
+    pub(crate) fn clear_phone_failure(&mut self, key: &TenantKey<PhoneName>) {
+        if self.state.failing.remove(key).is_some() {
+            self.touch_phone(key);
+        }
+    }
+
+    /// The phone of an agent failed an offer. If the site checks the phone, the agent has no phone
+    /// until it answers again; any other phone is not rung for a while.
+    pub(crate) fn phone_failed(&mut self, key: &TenantKey<AgentId>, cause: Cause) {
+        // A lack of our own ports says nothing about the phone.
+        let says = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
+        match self.checked_phone(key).filter(|_| says) {
+            Some(phone) => self.note_phone(phone, Some(cause.status)),
+            None => self.rest_phone(key),
+        }
+    }
+
+    /// The phone of an agent has died in a talk. If the site checks the phone, it is known by now whether it is
+    /// away or has started again. Any other phone is not rung for a while.
+    pub(crate) fn phone_lost_in_call(&mut self, key: &TenantKey<AgentId>) {
+        if self.checked_phone(key).is_none() {
+            self.rest_phone(key);
+        }
+    }
+
+    pub(crate) fn has_outside_phone(&self, key: &TenantKey<AgentId>) -> bool {
+        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        spec.is_some_and(|spec| spec.outside.number.is_some())
+    }
+
+    /// The best of an agent's phones that the site checks.
+    fn checked_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
+        // No probe reaches an outside number, which would otherwise be redialled at once.
+        if self.has_outside_phone(key) {
+            return None;
+        }
+        let (row, site) = self.state.agents.get(key).zip(self.site(&key.0))?;
+        let mut own = self.phones_of(row).into_iter();
+        own.find(|phone| is_checked(site, &phone.1))
+    }
+
+    /// Forgets phones that a changed site checks no more.
+    pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
+        let gone: Vec<TenantKey<PhoneName>> = self
+            .state
+            .failing
+            .keys()
+            .filter(|(of, phone)| *of == site.tenant && !is_checked(site, phone))
+            .cloned()
+            .collect();
+        for key in gone {
+            self.clear_phone_failure(&key);
+        }
+    }
+
+    /// The agent's phone failed: it is not rung for a while.
+    fn rest_phone(&mut self, key: &TenantKey<AgentId>) {
+        let until = self.state.meta.now.plus(limits::UNREACHABLE_MS);
+        let Some(agent) = self.state.agents.get_mut(key) else {
+            return;
+        };
+        agent.unreachable_until = Some(until);
+        self.state
+            .set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
+    }
+
+    /// Notes whether contacts of an extension have answered what was sent to them last.
+    pub(crate) fn set_contacts_unresponsive(
+        &mut self,
+        key: &TenantKey<Extension>,
+        is_meant: impl Fn(&Binding) -> bool,
+        is_silent: bool,
+    ) {
+        let changes = |binding: &Binding| is_meant(binding) && binding.is_silent != is_silent;
+        let row = self.state.registrations.get(key);
+        if !row.is_some_and(|row| row.bindings.iter().any(changes)) {
+            return;
+        }
+        let row = self.state.registrations.get_mut(key);
+        let bindings = row.into_iter().flat_map(|row| &mut row.bindings);
+        for binding in bindings.filter(|binding| changes(binding)) {
+            binding.is_silent = is_silent;
+        }
+    }
+}
+
+/// True when the site wants this phone checked.
+fn is_checked(site: &Site, phone: &PhoneName) -> bool {
+    match phone {
+        PhoneName::Extension(extension) => site
+            .extensions
+            .get(extension)
+            .is_some_and(|spec| spec.qualify_s != Some(0)),
+        PhoneName::Agent(agent) => site
+            .agents
+            .get(agent)
+            .is_some_and(|spec| spec.qualify_s > 0 && spec.contact.is_some()),
+    }
+}

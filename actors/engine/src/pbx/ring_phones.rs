@@ -1,0 +1,114 @@
+//! Phones ring for a call: a leg for each of them, and the time after which the call goes on elsewhere.
+
+use strowger_model::call::{Cause, Disposition, ForwardInfo, LegRole, LegTarget};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, TenantKey};
+use strowger_model::limits;
+
+use crate::Engine;
+use crate::call::legs::host_part;
+
+impl Engine {
+    /// Notes that the site sends a caller to this number outside, unless the caller dialled it.
+    pub(crate) fn set_external_target(&mut self, id: CallId, to: String) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.outside = Some(to).filter(|to| *to != call.to);
+        }
+    }
+
+    /// A caller who dials the caller's own extension wants another phone of it, so the phone that
+    /// calls is taken out of the targets. True for such a call.
+    pub(crate) fn exclude_calling_phone(
+        &self,
+        id: CallId,
+        dialled: &Extension,
+        targets: &mut Vec<LegTarget>,
+    ) -> bool {
+        let call = self.state.calls.get(&id);
+        let Some(call) = call.filter(|call| call.from.extension.as_ref() == Some(dialled)) else {
+            return false;
+        };
+        let own = call.caller().and_then(|leg| leg.remote.as_deref());
+        let own = own.map(host_part);
+        let is_only = targets.len() == 1;
+        targets.retain(|target| !is_only && Some(host_part(&target.uri)) != own);
+        true
+    }
+
+    /// Adds a leg for each target; says how the call ends when there is none.
+    pub(crate) fn add_legs(
+        &mut self,
+        id: CallId,
+        role: &LegRole,
+        targets: Vec<LegTarget>,
+        forwarded: Option<&ForwardInfo>,
+    ) -> Option<(Disposition, Cause)> {
+        if targets.is_empty() {
+            return Some((Disposition::Failed, Cause::NOT_REGISTERED));
+        }
+        for target in targets {
+            let leg = self.add_leg(id, role.clone(), target);
+            if let Some(forwarded) = forwarded {
+                self.mark_forwarded(id, leg, forwarded.clone());
+            }
+        }
+        self.start_no_answer_timeout(id, role);
+        None
+    }
+
+    /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
+    pub(crate) fn no_answer_timeout_ms(
+        &self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+    ) -> Option<u64> {
+        if self.may_be_emergency_callback(id, key) {
+            return None;
+        }
+        let row = self.state.forwarding.get(key);
+        let forwards = row.is_some_and(|row| row.no_answer.is_some());
+        let after_ms = row.map_or(limits::NO_ANSWER_MS, |row| row.no_answer_ms);
+        (forwards || self.has_mailbox(key)).then_some(after_ms)
+    }
+
+    /// Phones of this party begin to ring: sets the time at which its extension forwards the call
+    /// if nobody answers.
+    pub(crate) fn start_no_answer_timeout(&mut self, id: CallId, role: &LegRole) {
+        let LegRole::Extension(extension) = role else {
+            return;
+        };
+        let call = self.state.calls.get(&id);
+        let tenant = call.map(|call| call.tenant.clone());
+        let key = tenant.map(|tenant| (tenant, extension.clone()));
+        if let Some(after_ms) = key.and_then(|key| self.no_answer_timeout_ms(id, &key)) {
+            let until = self.state.meta.now.plus(after_ms);
+            self.state.set_deadline(until, Deadline::Call(id));
+            // The call does not end before the extension forwards it.
+            if let Some(call) = self.state.calls.get_mut(&id) {
+                call.extend_ring_timeout(until);
+            }
+        }
+    }
+
+    /// Rings all targets at once. Returns how the call ends if there are none.
+    pub(crate) fn ring(
+        &mut self,
+        id: CallId,
+        role: &LegRole,
+        targets: Vec<LegTarget>,
+    ) -> Option<(Disposition, Cause)> {
+        let refused = self.add_legs(id, role, targets, None);
+        if refused.is_none() {
+            self.start_ring_timeout(id);
+        }
+        refused
+    }
+
+    /// Sets the deadline at which the ringing ends.
+    pub(crate) fn start_ring_timeout(&mut self, id: CallId) {
+        self.state.set_deadline(
+            self.state.meta.now.plus(limits::EXTENSION_RING_MS),
+            Deadline::Call(id),
+        );
+    }
+}

@@ -1,0 +1,366 @@
+//! Several parties talk: each hears all the others. They are in a conference room, or a party of a talk
+//! has added others to it.
+//!
+//! Invariants: a party that holds is silent for the others and hears nothing, and nobody hears music
+//! for it; the first party of the call is one of those who talk. When one leaves, the others talk on.
+//! Two that are left talk as any two do, except in a room. There the last one hears music.
+
+use strowger_model::call::stage::{Conference, Stage};
+use strowger_model::call::{
+    Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, LegId};
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::pbx::transfer::{Transfer, TransferProgress};
+
+use crate::Engine;
+use crate::call::legs::is_conference_invite;
+use crate::call::stages::StageHandler;
+
+impl StageHandler for Conference {
+    fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        match leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => engine.is_added(call, leg),
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => {
+                engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
+            }
+        }
+    }
+
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        if self.parties.contains(&leg.id) {
+            return engine.leaves_conference(call, leg);
+        }
+        // An attempt to reach somebody outside has failed: the next one follows.
+        let is_outside =
+            matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
+        if is_outside && leg.cause.is_some_and(Engine::is_failover_cause) {
+            let _ = engine.dial_out(call, leg.forwarded.clone());
+        }
+        engine.collapse_conference(call);
+    }
+
+    /// Phones have rung long enough for a party that was to be added.
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        engine.seats_due(call);
+        let now = engine.state.meta.now;
+        let Some(row) = engine.state.calls.get_mut(&call) else {
+            return;
+        };
+        let is_late = |leg: &&mut LegRow| {
+            is_conference_invite(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now
+        };
+        for leg in row.legs.iter_mut().filter(is_late) {
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+        }
+    }
+
+    fn on_no_response(&self, engine: &mut Engine, call: CallId, leg: LegId) {
+        engine.attempt_timed_out(call, leg);
+    }
+}
+
+impl Engine {
+    /// The party that asks another one about a transfer, the one that is asked and the one on hold
+    /// talk with each other. False unless the party that is asked has answered.
+    pub(crate) fn conference_consulted(&mut self, id: CallId) -> bool {
+        let now = self.state.meta.now;
+        let parties = self.state.calls.get(&id).and_then(|call| {
+            let asks = call.consulting_leg()?;
+            let asked = call.consult_peer(asks)?.id;
+            Some([call.caller()?.id, asks, asked])
+        });
+        let Some(parties) = parties else {
+            return false;
+        };
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::JOINED));
+        // The party that asked has nobody on hold any more, and may hang up at any moment.
+        if let Some(last) = self.last_transfer(id) {
+            last.since = last.since.before(limits::TRANSFER_LEFT_MS);
+        }
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::Conference(Conference {
+                parties: parties.to_vec(),
+                ..Conference::default()
+            });
+            call.update_hold_time(now);
+        }
+        self.look_at_agent(id);
+        let [.., asked] = parties;
+        self.add_receiver(id, asked);
+        self.party_event(id, "call.party_added", asked);
+        true
+    }
+
+    /// Calls somebody who is to talk with the parties of this call.
+    pub(crate) fn add_party(&mut self, id: CallId, by: &Caller, to: &str) -> Result<(), Cause> {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
+        let tenant = call.tenant.clone();
+        let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
+        let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, to);
+        let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
+        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+            call.prune_unanswered_legs();
+        }
+        let conference = call.open_up().ok_or(Cause::CONGESTION)?;
+        conference.rings_since = now;
+        call.update_hold_time(now);
+        let refused = match leads_to {
+            Destination::Extension(extension) => self.ring_to_add(id, extension),
+            Destination::Trunk { to, .. } => match &by.extension {
+                Some(by) => {
+                    let forwarded = ForwardInfo::new(by, &to, ForwardReason::Transfer, None);
+                    let refused = self.ring_trunk(id, None, Some(forwarded));
+                    refused.map(|(_, cause)| cause)
+                }
+                None => Some(Cause::FORBIDDEN),
+            },
+            Destination::Refused(cause) => Some(cause),
+            Destination::Queue { .. }
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Closed(_)
+            | Destination::Emergency { .. }
+            | Destination::Code(..) => Some(Cause::FORBIDDEN),
+        };
+        self.state
+            .set_deadline(now.plus(limits::TRANSFER_RING_MS), Deadline::Call(id));
+        self.collapse_conference(id);
+        refused.map_or(Ok(()), Err)
+    }
+
+    /// Rings the phones of an extension that is to be added. It forwards no such calls.
+    fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
+        let call = self.state.calls.get(&id)?;
+        let is_there =
+            |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
+        if call.connected_legs().any(is_there) {
+            return Some(Cause::from_status(482));
+        }
+        let key = (call.tenant.clone(), extension);
+        if self.is_busy_or_dnd(&key, Some(id)) {
+            return Some(Cause::BUSY);
+        }
+        let targets = self.extension_targets(&key);
+        let refused = self.add_legs(id, &LegRole::Extension(key.1), targets, None);
+        refused.map(|(_, cause)| cause)
+    }
+
+    /// Rings the parties anew that were to be added when the call moved to another node. They have the
+    /// whole time again.
+    pub(crate) fn redial_added_parties<'r>(
+        &mut self,
+        id: CallId,
+        rung: impl Iterator<Item = &'r LegRole>,
+    ) {
+        let call = self.state.calls.get(&id);
+        if call.is_none_or(|call| call.conference().is_none()) {
+            return;
+        }
+        for role in rung {
+            if let LegRole::Extension(extension) = role {
+                self.ring_to_add(id, extension.clone());
+            }
+        }
+        let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
+        self.state.set_deadline(until, Deadline::Call(id));
+        self.collapse_conference(id);
+    }
+
+    /// Somebody has answered who is to be added. The other phones of this party stop ringing.
+    fn is_added(&mut self, id: CallId, leg: &LegRow) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        if conference.parties.len() >= limits::CONFERENCE_PARTIES {
+            return self.mark_ending(id, leg.id, Cause::CONGESTION);
+        }
+        conference.parties.push(leg.id);
+        for one in call.legs.iter_mut().filter(|one| one.is_live()) {
+            if one.id == leg.id {
+                one.want = DesiredLegState::Answer;
+            } else if one.want == DesiredLegState::Alert && one.role == leg.role {
+                one.want = DesiredLegState::End(Cause::ELSEWHERE);
+            }
+        }
+        call.answered_at.get_or_insert(now);
+        self.add_receiver(id, leg.id);
+        self.party_event(id, "call.party_added", leg.id);
+    }
+
+    /// A supervisor at this extension, who listens on this leg, becomes a party of the talk. False if
+    /// there is no talk, or no room.
+    pub(crate) fn barge_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return false;
+        };
+        let Some(conference) = call.open_up() else {
+            return false;
+        };
+        conference.parties.push(leg);
+        if let Some(leg) = call.leg_mut(leg) {
+            leg.role = LegRole::Extension(at.clone());
+        }
+        call.update_hold_time(now);
+        self.look_at_agent(id);
+        self.party_event(id, "call.party_added", leg);
+        true
+    }
+
+    /// A supervisor who has joined the talk only listens from now on. False unless two others talk.
+    pub(crate) fn return_to_monitoring(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return false;
+        };
+        let was_first = call.is_first(leg);
+        let Stage::Conference(conference) = &mut call.stage else {
+            return false;
+        };
+        if conference.parties.len() < 3 || !conference.parties.contains(&leg) {
+            return false;
+        }
+        conference.parties.retain(|one| *one != leg);
+        let first = conference.parties.first().copied();
+        if let Some(first) = first.filter(|_| was_first) {
+            call.move_leg_first(first);
+        }
+        if let Some(leg) = call.leg_mut(leg) {
+            leg.role = LegRole::Supervisor(at.clone());
+        }
+        self.party_event(id, "call.party_left", leg);
+        self.collapse_conference(id);
+        true
+    }
+
+    /// A party of a talk of several has hung up.
+    fn leaves_conference(&mut self, id: CallId, leg: &LegRow) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        if conference.room.is_some() {
+            return self.party_left_room(id, leg);
+        }
+        if conference.parties.len() == 2 {
+            return self.leaves_the_other(id, leg);
+        }
+        conference.parties.retain(|one| *one != leg.id);
+        let stay = conference.parties.clone();
+        let was_first = call.is_caller_leg(leg);
+        if was_first {
+            // An agent serves another party, so an agent does not come first.
+            let is_agents = |one: &&LegId| {
+                let row = call.leg(**one);
+                row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+            };
+            let mut others = stay.iter().filter(|one| !is_agents(one));
+            if let Some(first) = others.next().or(stay.first()).copied() {
+                call.move_leg_first(first);
+            }
+        }
+        let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
+        let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
+        // The agent of a campaign call is its caller.
+        let is_campaign_agent =
+            leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
+        if serves || is_served || is_campaign_agent && self.has_level(3) {
+            self.count_talk_so_far(id, leg);
+        }
+        self.party_event(id, "call.party_left", leg.id);
+        self.collapse_conference(id);
+    }
+
+    /// One of two has hung up while phones rang for a third: the talk ends as any other.
+    fn leaves_the_other(&mut self, id: CallId, leg: &LegRow) {
+        self.cancel_conference_invites(id);
+        self.collapse_conference(id);
+        let call = self.state.calls.get(&id);
+        if call.is_some_and(|call| matches!(call.stage, Stage::Bridged(_))) {
+            self.bridged_leg_ended(id, leg);
+        }
+    }
+
+    /// The party that has left, or the one that it served, talks no more. Those who stay begin
+    /// another talk, and the one so far is counted.
+    fn count_talk_so_far(&mut self, id: CallId, left: &LegRow) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let by = self.party_at(call, left).number;
+        let to = call
+            .connected_legs()
+            .last()
+            .map(|last| self.party_at(call, last).number);
+        let tenant = call.tenant.clone();
+        let is_own = |last: &Transfer| {
+            last.progress == TransferProgress::Over(Cause::JOINED) && last.talk.is_none()
+        };
+        let is_noted = call.transfers.last().is_some_and(is_own);
+        if let Some(call) = self.state.calls.get_mut(&id).filter(|_| !is_noted) {
+            call.transfers.push(Transfer {
+                progress: TransferProgress::Over(Cause::JOINED),
+                since: now.before(limits::TRANSFER_LEFT_MS),
+                asks_first: true,
+                ..Transfer::new(left.id, by, to.unwrap_or_default(), now)
+            });
+        }
+        self.end_transferor_talk(id);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.answered_at.get_or_insert(now);
+        let talk = call.transfers.last().and_then(|last| last.talk.clone());
+        if let (LegRole::Agent(_), Some(talk)) = (&left.role, talk) {
+            self.count_transfer(id, &tenant, &talk);
+        }
+    }
+
+    /// If two parties are left and no phone rings for a third, they talk as any two do.
+    pub(crate) fn collapse_conference(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let Stage::Conference(conference) = &call.stage else {
+            return;
+        };
+        let [one, other] = conference.parties[..] else {
+            return;
+        };
+        if conference.room.is_some() || call.legs.iter().any(is_conference_invite) {
+            return;
+        }
+        let far = if call.is_first(one) { other } else { one };
+        call.stage = Stage::bridged(far);
+        call.update_hold_time(now);
+        self.assign_transferred_call(id, far);
+        self.look_at_agent(id);
+        self.arm_hold_timeout(id);
+    }
+
+    /// A hold may count now that did not, or the other way round.
+    fn look_at_agent(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let agent = call.and_then(|call| Some((call.tenant.clone(), call.agent.clone()?)));
+        if let Some(agent) = agent {
+            self.state.agents.mark_pending(&agent);
+        }
+    }
+}

@@ -1,0 +1,380 @@
+//! Conference rooms: somebody has dialled the number of one, and types its PIN if it has one. The
+//! first one inside waits with music; the calls of all others go on in the call of the first one, at
+//! its node ([`join`](crate::call::join)). In an extension's own room, a guest who is left alone is
+//! let go.
+//!
+//! Invariants: nobody hears those inside before the right PIN; the keys themselves are never
+//! committed, only whether they were right; a call is over when the last party has left the room.
+
+use strowger_model::call::stage::{Conference, ConferencePin, InCallDtmfMode, Stage};
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, LegId, TenantId};
+use strowger_model::ivr::speech::Announcement;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::site::parse_personal_room;
+
+use crate::Engine;
+use crate::call::stages::{StageHandler, unanswered_ending};
+
+/// How the call of somebody ends who has not typed the PIN.
+const TURNED_AWAY: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
+/// How the call of somebody ends for whom there is no room.
+const FULL: (Disposition, Cause) = (Disposition::Busy, Cause::BUSY);
+
+impl StageHandler for ConferencePin {
+    fn on_caller_answered(&self, engine: &mut Engine, call: CallId) {
+        engine.enter_if_open(call);
+    }
+
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        if self.until > engine.state.meta.now {
+            return;
+        }
+        let row = engine.state.calls.get(&call);
+        let mode = row.and_then(|row| {
+            engine.pin_for(
+                row,
+                row.caller().filter(|leg| leg.answered_at.is_some())?.id,
+            )
+        });
+        if matches!(mode, Some(InCallDtmfMode::RoomPins { participant, .. }) if participant.is_empty())
+        {
+            engine.enter_room(call, false);
+        } else {
+            engine.announce_and_hang_up(
+                call,
+                (self.language, Announcement::PinRefused),
+                TURNED_AWAY,
+            );
+        }
+    }
+}
+
+impl Engine {
+    /// Says why the first party of a call cannot be passed on to the room with this number by the party at
+    /// `by`. Only a phone lets others into its own room, since a command can name anybody as `by`. Somebody
+    /// must be there: a guest who is alone would wait for nobody. Into a full room nobody is passed on, whose
+    /// call would end there.
+    pub(crate) fn room_transfer_rejection(
+        &self,
+        id: CallId,
+        number: &str,
+        by: Option<&Extension>,
+    ) -> Option<Cause> {
+        let call = self.state.calls.get(&id)?;
+        let spec = self.room_spec(&call.tenant, number)?;
+        let by_phone = call.transfers.last().is_some_and(|last| last.request != 0);
+        if !self.may_enter_rooms(id) || spec.personal && !by_phone {
+            return Some(Cause::FORBIDDEN);
+        }
+        let room = spec.name_for(number.to_owned(), by);
+        let inside = self.call_in_room(&call.tenant, &room);
+        if spec.personal && inside.is_none_or(|inside| inside.connected_legs().next().is_none()) {
+            return Some(Cause::EMPTY_ROOM);
+        }
+        let is_closed = inside.is_some_and(|inside| {
+            is_locked(inside)
+                || self.is_full_for(call, inside, participant_seats(inside, spec.people))
+        });
+        is_closed.then_some(Cause::BUSY)
+    }
+
+    /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
+    /// places, and never all.
+    fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
+        let comes = call.caller().map(|first| self.party_at(call, first));
+        let own = comes.and_then(|party| self.personal_extension(&call.tenant, &party));
+        let is_own = |leg: &&LegRow| own.is_some() && self.party_at(inside, leg).extension == own;
+        let places = inside.connected_legs().filter(is_own).count();
+        let own_most = limits::ROOM_PLACES_PER_EXTENSION.min(most.saturating_sub(1));
+        inside.connected_legs().count() >= most || places >= own_most
+    }
+
+    /// True if the first party of a call can go on in the call of a room, whatever that is.
+    fn may_enter_rooms(&self, id: CallId) -> bool {
+        let call = self.state.calls.get(&id);
+        let first = call.and_then(|call| Some(call.role_after_move(call.caller()?)));
+        matches!(first, Some(LegRole::Extension(_) | LegRole::Trunk(..)))
+    }
+
+    /// The first party of a call comes to the conference room with this number, which it has dialled
+    /// itself, or to which the party at `by` has passed it on. Returns how the call ends if it cannot.
+    pub(crate) fn route_to_room(
+        &mut self,
+        id: CallId,
+        number: String,
+        by: Option<&Extension>,
+    ) -> Option<(Disposition, Cause)> {
+        let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
+        let tenant = self.state.calls.get(&id)?.tenant.clone();
+        let Some(spec) = self.room_spec(&tenant, &number) else {
+            return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
+        };
+        let (greeting, language) = (spec.greeting, spec.language);
+        let is_optional = spec.pin.is_none() && spec.moderator_pin.is_some();
+        let room = spec.name_for(number, by);
+        let call = self.state.calls.get_mut(&id)?;
+        call.greeting = greeting;
+        call.stage = Stage::ConferencePin(ConferencePin {
+            room,
+            wrong: 0,
+            is_told: false,
+            is_optional,
+            until,
+            language,
+        });
+        let first = call.legs.first_mut()?;
+        first.want = DesiredLegState::Answer;
+        let is_up = first.seen == ObservedLegState::Answered;
+        self.state.set_deadline(until, Deadline::Call(id));
+        if is_up {
+            self.enter_if_open(id);
+        }
+        None
+    }
+
+    /// Somebody at the door of a room is up, and enters unless the room has a PIN.
+    fn enter_if_open(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let asks = call.is_some_and(|call| {
+            let first = call.caller().map(|first| first.id);
+            first.is_some_and(|first| self.pin_for(call, first).is_some())
+        });
+        if !asks {
+            self.enter_room(id, false);
+        }
+    }
+
+    /// Somebody has typed the PIN of a room, or another one.
+    pub(crate) fn room_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) {
+        if self.hot_desk_pin_entered(id, leg, is_right).is_some() {
+            return;
+        }
+        let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
+        let call = self.state.calls.get(&id);
+        if call.is_none_or(|call| self.pin_for(call, leg).is_none()) {
+            return;
+        }
+        if is_right {
+            return self.enter_room(id, false);
+        }
+        self.event("call.pin_refused", id, []);
+        let call = self.state.calls.get_mut(&id);
+        let Some(Stage::ConferencePin(entering)) = call.map(|call| &mut call.stage) else {
+            return;
+        };
+        entering.wrong += 1;
+        entering.is_told = true;
+        entering.until = until;
+        let (language, is_last) = (entering.language, entering.wrong >= limits::PINS_TRIED);
+        if is_last {
+            self.announce_and_hang_up(id, (language, Announcement::PinRefused), TURNED_AWAY);
+        } else {
+            self.state.set_deadline(until, Deadline::Call(id));
+        }
+    }
+
+    pub(crate) fn moderator_pin_entered(&mut self, id: CallId, leg: LegId) {
+        let mode = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| self.pin_for(call, leg));
+        if matches!(mode, Some(InCallDtmfMode::RoomPins { .. })) {
+            self.enter_room(id, true);
+        }
+    }
+
+    /// The call in which others are in this room.
+    fn call_in_room(&self, tenant: &TenantId, room: &str) -> Option<&CallRow> {
+        let is_there = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
+        self.state.calls.values().find(is_there)
+    }
+
+    /// The first party of a call gets into its room.
+    fn enter_room(&mut self, id: CallId, is_moderator: bool) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let (Stage::ConferencePin(entering), Some(first)) = (&call.stage, call.caller()) else {
+            return;
+        };
+        let (tenant, room, leg) = (call.tenant.clone(), entering.room.clone(), first.id);
+        let language = entering.language;
+        let most = self.room_spec(&tenant, &room).map_or(0, |room| room.people);
+        let inside = self.call_in_room(&tenant, &room);
+        if !is_moderator && inside.is_some_and(is_locked) {
+            return self.announce_and_hang_up(
+                id,
+                (language, Announcement::RoomLocked),
+                TURNED_AWAY,
+            );
+        }
+        let inside = inside.map(|other| {
+            let most = if is_moderator {
+                most
+            } else {
+                participant_seats(other, most)
+            };
+            (other.id, self.is_full_for(call, other, most))
+        });
+        match inside {
+            None => {
+                self.open_room(id, leg, room);
+                self.take_seat(id, leg, is_moderator);
+            }
+            Some((_, true)) => {
+                self.announce_and_hang_up(id, (language, Announcement::RoomFull), FULL)
+            }
+            Some((other, _)) if self.may_enter_rooms(id) => {
+                self.join_room((id, leg), other);
+                self.take_seat(other, leg, is_moderator);
+            }
+            Some(_) => self.reject_with_tone(id),
+        }
+    }
+
+    /// Nobody is in the room yet: its call is the one of the first party that comes.
+    fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
+        self.prepare_room_recording(id, &room);
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::Conference(Conference {
+                parties: vec![leg],
+                room: Some(room),
+                ..Conference::default()
+            });
+        }
+        self.party_event(id, "call.party_added", leg);
+    }
+
+    /// The first party of a call goes on in the call of a room, and its own call is over.
+    pub(crate) fn join_room(&mut self, (id, leg): (CallId, LegId), other: CallId) {
+        let now = self.state.meta.now;
+        let role = self.state.calls.get(&id).and_then(|call| {
+            let leg = call.leg(leg)?;
+            Some(call.role_after_move(leg))
+        });
+        let Some(role) = role else {
+            return;
+        };
+        let room = self.state.calls.get_mut(&other);
+        if let Some(room) = room.filter(|room| room.legs.len() >= limits::LEGS_PER_ROOM) {
+            room.legs.retain(LegRow::is_live);
+        }
+        if self.move_leg((id, leg), other, role).is_none() {
+            return;
+        }
+        self.carry_opt_out(id, other);
+        let has_tones = self.has_tones(other);
+        if let Some(call) = self.state.calls.get_mut(&other) {
+            call.answered_at.get_or_insert(now);
+            let alone_since = call.talk_ended_at.take().unwrap_or(now);
+            call.alone_ms = call.alone_ms.saturating_add(now.since(alone_since));
+            if let Stage::Conference(conference) = &mut call.stage {
+                conference.parties.push(leg);
+                if has_tones {
+                    conference.note(false);
+                }
+            }
+        }
+        self.party_event(other, "call.party_added", leg);
+        self.record_join(id, Some(other));
+        let ending = (Disposition::Answered, Cause::NORMAL);
+        let is_empty = self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(|call| !call.legs.iter().any(LegRow::is_live));
+        if is_empty {
+            self.close_call(id, ending);
+        } else {
+            // The phone that has passed the party on is still to be let go.
+            self.clear_call(id, ending);
+        }
+    }
+
+    /// True if those in the room of this call hear a tone when somebody comes or goes.
+    fn has_tones(&self, id: CallId) -> bool {
+        let call = self.state.calls.get(&id);
+        let spec = call.and_then(|call| self.room_spec(&call.tenant, call.room()?));
+        spec.is_some_and(|room| room.tones)
+    }
+
+    /// A party has left a conference room. The last one that stays hears music.
+    pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
+        self.vacate_seat(id, leg.id, true);
+        let now = self.state.meta.now;
+        let has_tones = self.has_tones(id);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let was_first = call.is_caller_leg(leg);
+        let Stage::Conference(conference) = &mut call.stage else {
+            return;
+        };
+        conference.parties.retain(|one| *one != leg.id);
+        if has_tones {
+            conference.note(true);
+        }
+        let (first, people) = (
+            conference.parties.first().copied(),
+            conference.parties.len(),
+        );
+        let Some(first) = first else {
+            return self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
+        };
+        if was_first {
+            call.move_leg_first(first);
+        }
+        if people == 1 {
+            call.talk_ended_at = call.answered_at.map(|answered| now.max(answered));
+        }
+        self.party_event(id, "call.party_left", leg.id);
+        if people == 1 && self.is_guest(id, first) {
+            self.clear_call(id, (Disposition::Answered, Cause::NORMAL));
+        }
+    }
+
+    /// True for a party in the own room of another extension. Alone there, it would wait for nobody.
+    fn is_guest(&self, id: CallId, leg: LegId) -> bool {
+        let call = self.state.calls.get(&id);
+        let call = call.filter(|call| call.room().and_then(parse_personal_room).is_some());
+        call.is_some_and(|call| {
+            let leg = call.leg(leg);
+            leg.is_none_or(|leg| self.personal_room(call, leg).is_none())
+        })
+    }
+
+    /// Says in an event who has come to a talk of several, or gone.
+    pub(crate) fn party_event(&mut self, id: CallId, kind: &str, leg: LegId) {
+        let parties = self
+            .state
+            .calls
+            .get(&id)
+            .map_or(0, |call| call.connected_legs().count());
+        let parties = u64::try_from(parties).unwrap_or(u64::MAX);
+        let fields = [
+            ("leg", Value::from(leg.to_string())),
+            ("parties", parties.into()),
+        ];
+        self.event(kind, id, fields);
+    }
+}
+
+fn is_locked(inside: &CallRow) -> bool {
+    inside.moderation().is_some_and(|room| room.is_locked)
+}
+
+/// A room that waits for a moderator keeps a seat free for one.
+fn participant_seats(inside: &CallRow, seats: usize) -> usize {
+    let is_waiting = inside.moderation().is_some_and(|room| room.is_waiting);
+    seats.saturating_sub(usize::from(is_waiting))
+}

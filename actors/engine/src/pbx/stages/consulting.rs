@@ -1,0 +1,179 @@
+//! A party of a talk asks a third one before it passes the other one on, with one phone and one
+//! line: it has dialled a code, or somebody at a screen has said so. Meanwhile the other party hears
+//! music.
+//!
+//! While phones ring for the question, the call rings as for any transfer. This stage comes before,
+//! when the number is being dialled, and after, when the third party has answered.
+//!
+//! Invariants: if the question leads nowhere, the party that asks talks with the one on hold again;
+//! if one of the three hangs up, the two others talk with each other. All three may talk together
+//! instead (`conference`).
+
+use strowger_model::call::stage::{Consulting, Stage};
+use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::pbx::transfer::TransferProgress;
+
+use crate::Engine;
+use crate::call::stages::StageHandler;
+use crate::pbx::transfer::TransferMode;
+
+impl StageHandler for Consulting {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        let row = engine.state.calls.get(&call);
+        let was_on_hold = row.is_some_and(|row| row.is_caller_leg(leg));
+        match self.asked {
+            Some(asked) if was_on_hold => engine.left_on_hold(call, self.asks, asked),
+            Some(asked) if leg.id == self.asks => engine.complete_attended_transfer(call, asked),
+            Some(asked) if leg.id == asked => {
+                engine.recall_transfer(call, Cause::CANCELLED);
+            }
+            // Nobody is asked yet: the talk of the two ends as any other.
+            None if was_on_hold || leg.id == self.asks => {
+                engine.talk_again(call, self.asks);
+                engine.bridged_leg_ended(call, leg);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        if self.asked.is_none() && self.until <= engine.state.meta.now {
+            engine.talk_again(call, self.asks);
+        }
+    }
+}
+
+impl Engine {
+    /// A phone has dialled something during a talk: the code that begins a question and ends it, or takes
+    /// back a party that was passed on, the one that joins the three, the one that records, one that asks for secret
+    /// digits, or the number of the party to be asked.
+    pub(crate) fn handle_in_call_digits(&mut self, id: CallId, leg: LegId, digits: String) {
+        if self.run_room_control(id, leg, &digits).is_some() {
+            return;
+        }
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let codes = self.site(&call.tenant).map(|site| &site.codes);
+        let is = |code: Option<&String>| !digits.is_empty() && code == Some(&digits);
+        let is_code = is(codes.map(|codes| &codes.transfer));
+        let joins = is(codes.map(|codes| &codes.join));
+        let records = is(codes.map(|codes| &codes.record));
+        if call.is_dialling_consult(leg) {
+            self.talk_again(id, leg);
+            if !is_code && !digits.is_empty() {
+                self.handle_refer(id, (leg, 0), digits, TransferMode::Here);
+            }
+        } else if joins && call.consulting_leg() == Some(leg) {
+            self.conference_consulted(id);
+        } else if is_code
+            && (call.consulting_leg() == Some(leg) || call.transferor_leg() == Some(leg))
+        {
+            self.cancel_consult(id);
+        } else if is_code {
+            self.await_number(id, leg);
+        } else if self.room_opt_out_digit(call, leg).as_ref() == Some(&digits) {
+            self.opt_out_of_recording(id);
+        } else if records {
+            self.toggle_recording(id, leg);
+        } else {
+            self.handle_secure_dtmf_code(id, leg, &digits);
+        }
+    }
+
+    /// The other party is on hold until this phone has dialled the number of a third.
+    fn await_number(&mut self, id: CallId, leg: LegId) {
+        let now = self.state.meta.now;
+        let until = now.plus(limits::ASKED_DIALLED_MS);
+        let call = self.state.calls.get(&id);
+        let call = call.filter(|call| self.may_ask(call, leg));
+        let other = call.and_then(|call| call.peers(leg).next());
+        let Some(other) = other.map(|other| other.id) else {
+            return;
+        };
+        self.cancel_conference_invites(id);
+        self.release_command_hold(id, leg);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.move_leg_first(other);
+        call.stage = Stage::Consulting(Consulting {
+            asks: leg,
+            asked: None,
+            until,
+        });
+        call.update_hold_time(now);
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+
+    /// No number was dialled, or it is dialled now: the phone is connected with the party on hold.
+    fn talk_again(&mut self, id: CallId, leg: LegId) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::bridged(leg);
+        // Nobody was passed on yet, so the caller has the first place in the row.
+        let is_callers = call.leg(leg).is_some_and(|leg| leg.role == LegRole::Caller);
+        let other = call.caller().map(|other| other.id);
+        if let Some(other) = other.filter(|_| is_callers && call.transfers.is_empty()) {
+            call.move_leg_first(leg);
+            call.stage = Stage::bridged(other);
+        }
+        call.update_hold_time(now);
+    }
+
+    /// The talk of the party that asks counts up to now, and so does the hold.
+    fn end_question(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::ringing(now);
+        call.update_hold_time(now);
+        if let Some(last) = call.transfers.last_mut() {
+            last.at = now;
+        }
+    }
+
+    /// The party on hold and the one that was asked talk with each other from now on.
+    pub(crate) fn complete_attended_transfer(&mut self, id: CallId, asked: LegId) {
+        self.end_question(id);
+        self.bridge(id, asked);
+    }
+
+    /// The party that asks, or has passed the other one on, goes back to the one on hold.
+    pub(crate) fn cancel_consult(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let asked = call.and_then(|call| call.consult_peer(call.consulting_leg()?));
+        if let Some(asked) = asked.map(|asked| asked.id) {
+            self.mark_ending(id, asked, Cause::NORMAL);
+        }
+        self.recall_transfer(id, Cause::CANCELLED);
+    }
+
+    /// The party on hold has hung up. The two others talk on.
+    fn left_on_hold(&mut self, id: CallId, asks: LegId, asked: LegId) {
+        let now = self.state.meta.now;
+        self.end_question(id);
+        // First, because the talk of an agent who comes first in the row would go on.
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.move_leg_first(asked);
+        }
+        self.end_transferor_talk(id);
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::bridged(asks);
+        call.answered_at = Some(now);
+        call.update_hold_time(now);
+    }
+}

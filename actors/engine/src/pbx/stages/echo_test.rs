@@ -1,0 +1,46 @@
+//! The echo test: after an introduction, the caller hears their own audio.
+
+use strowger_model::call::stage::{EchoTest, Stage};
+use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, TenantKey};
+use strowger_model::limits;
+
+use crate::Engine;
+use crate::call::stages::StageHandler;
+use crate::call::stages::playback::ANSWERED;
+
+impl StageHandler for EchoTest {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(ANSWERED)
+    }
+
+    fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        if self.until <= engine.state.meta.now {
+            engine.clear_call(call, ANSWERED);
+        }
+    }
+
+    fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
+        if let Some(call) = engine.state.calls.get_mut(&call) {
+            call.stage = Stage::EchoTest(Self {
+                intro: None,
+                ..*self
+            });
+        }
+    }
+}
+
+impl Engine {
+    pub(crate) fn start_echo_test(&mut self, id: CallId, station: &TenantKey<Extension>) {
+        let until = self.state.meta.now.plus(limits::ECHO_TEST_MS);
+        let intro = Some(self.station_language(station, self.agent_at(station).as_ref()));
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::EchoTest(EchoTest { intro, until });
+            if let Some(caller) = call.legs.first_mut() {
+                caller.want = DesiredLegState::Answer;
+            }
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+}

@@ -1,0 +1,319 @@
+//! A phone of the house has dialled a feature code. A tone says whether it was carried out, and words say what
+//! holds now: an agent may have no other means than the phone.
+
+use strowger_model::acd::agent::{AgentRow, AgentState, PhoneState};
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{ConfirmationTone, DesiredLegState};
+use strowger_model::command::Rejection;
+use strowger_model::ids::{AgentId, CallId, Extension, TenantKey};
+use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
+use strowger_model::ivr::speech::Language;
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::FeatureCode;
+use strowger_model::pbx::follow_me::FollowMeChange;
+use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest};
+use strowger_model::site::Site;
+
+use crate::Engine;
+use crate::call::stages::playback::PlaybackStage;
+
+impl PlaybackStage for FeatureCodeReport {}
+
+impl Engine {
+    /// Carries out a feature code for this extension, or for the agent who works there.
+    pub(crate) fn run_feature_code(
+        &mut self,
+        id: CallId,
+        code: FeatureCode,
+        station: &TenantKey<Extension>,
+    ) {
+        self.mark_phone_reachable(station);
+        let agent = self.agent_at(station);
+        let result = match agent.clone() {
+            Some(agent) => self.agents_code(&code, &agent, station),
+            None => Err(Rejection::NotFound(String::from("agent"))),
+        };
+        let result = self.phones_code(&code, station).unwrap_or(result);
+        let report = FeatureCodeReport {
+            language: self.station_language(station, agent.as_ref()),
+            result: match result {
+                Ok(()) => ConfirmationTone::Done,
+                Err(_) => ConfirmationTone::Refused,
+            },
+            said: self.said_after(&code, agent.as_ref(), result.is_ok()),
+        };
+        self.play_feature_result(id, report);
+    }
+
+    /// Tells the phone that has dialled the code for the next task why there is none.
+    pub(crate) fn report_no_task(
+        &mut self,
+        id: CallId,
+        station: &TenantKey<Extension>,
+        why: &Rejection,
+    ) {
+        let agent = self.agent_at(station);
+        let row = agent
+            .as_ref()
+            .and_then(|agent| self.state.agents.get(agent));
+        let mut said = vec![ReportPhrase::Refused];
+        match (why, row) {
+            (Rejection::CallersWait(waiting), _) => {
+                said.push(ReportPhrase::Waiting(
+                    u16::try_from(*waiting).unwrap_or(u16::MAX),
+                ));
+            }
+            (_, Some(row)) => said.extend(self.state_said(row)),
+            (_, None) => said.push(ReportPhrase::NoAgent),
+        }
+        let report = FeatureCodeReport {
+            language: self.station_language(station, agent.as_ref()),
+            result: ConfirmationTone::Refused,
+            said,
+        };
+        self.play_feature_result(id, report);
+    }
+
+    pub(crate) fn play_feature_result(&mut self, id: CallId, report: FeatureCodeReport) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::Reporting(report);
+            if let Some(leg) = call.legs.first_mut() {
+                leg.want = DesiredLegState::Answer;
+            }
+        }
+    }
+
+    /// Carries out a code that concerns the agent at a phone.
+    fn agents_code(
+        &mut self,
+        code: &FeatureCode,
+        agent: &TenantKey<AgentId>,
+        station: &TenantKey<Extension>,
+    ) -> Result<(), Rejection> {
+        match code {
+            FeatureCode::SignIn => self.sign_in(agent, Some(station.1.clone())),
+            FeatureCode::SignOut => self.sign_out(agent),
+            FeatureCode::Pause(place) => {
+                let reason = self.pause_reason(&station.0, *place);
+                let reason = reason.ok_or_else(|| Rejection::NotFound(String::from("reason")))?;
+                self.pause(agent, reason)
+            }
+            FeatureCode::Ready => {
+                self.waive_required_fields(agent)?;
+                self.set_ready(agent)
+            }
+            FeatureCode::ExtendWrapUp => self.extend_wrap_up(agent, limits::WRAP_EXTENSION_MS),
+            FeatureCode::Outcome(place) => {
+                self.dial_outcome(agent, *place)?;
+                self.waive_required_fields(agent)
+            }
+            FeatureCode::Help => self.request_help(agent, String::new()),
+            FeatureCode::State => Ok(()),
+            // The node has found no number to put in its place.
+            FeatureCode::CallAgain => Err(Rejection::NotFound(String::from("last caller"))),
+            // Carried out by the end of the command.
+            FeatureCode::NextTask => Err(Rejection::NotFound(String::from("task"))),
+            FeatureCode::Forward(..)
+            | FeatureCode::ForwardNone
+            | FeatureCode::DoNotDisturb(_)
+            | FeatureCode::FollowMe { .. }
+            | FeatureCode::Intercom(_)
+            | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
+            | FeatureCode::PickUp(_)
+            | FeatureCode::Messages(_) => Ok(()),
+        }
+    }
+
+    /// Carries out a code that concerns an extension; `None` if it concerns the agent there.
+    fn phones_code(
+        &mut self,
+        code: &FeatureCode,
+        station: &TenantKey<Extension>,
+    ) -> Option<Result<(), Rejection>> {
+        Some(match code {
+            FeatureCode::Forward(when, to) => {
+                let changes = vec![ForwardChange {
+                    when: *when,
+                    to: to.clone(),
+                }];
+                let wish = ForwardRequest {
+                    changes,
+                    ..ForwardRequest::default()
+                };
+                self.set_forwards(station, wish)
+            }
+            FeatureCode::ForwardNone => {
+                let wish = ForwardRequest {
+                    anew: true,
+                    ..ForwardRequest::default()
+                };
+                self.set_forwards(station, wish)
+            }
+            FeatureCode::FollowMe { on, number } => {
+                let change = FollowMeChange {
+                    enabled: Some(*on),
+                    numbers: number.clone().map(|number| vec![number]),
+                    ..FollowMeChange::default()
+                };
+                self.set_follow_me(station, change)
+            }
+            FeatureCode::DoNotDisturb(on) => self.set_do_not_disturb(station, *on),
+            // Carried out where the call arrives.
+            FeatureCode::Intercom(_)
+            | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
+            | FeatureCode::PickUp(_)
+            | FeatureCode::Messages(_) => Err(Rejection::NotFound(String::from("call"))),
+            FeatureCode::SignIn
+            | FeatureCode::SignOut
+            | FeatureCode::Pause(_)
+            | FeatureCode::Ready
+            | FeatureCode::ExtendWrapUp
+            | FeatureCode::Outcome(_)
+            | FeatureCode::CallAgain
+            | FeatureCode::NextTask
+            | FeatureCode::Help
+            | FeatureCode::State => return None,
+        })
+    }
+
+    /// The words after the tone.
+    fn said_after(
+        &self,
+        code: &FeatureCode,
+        agent: Option<&TenantKey<AgentId>>,
+        is_done: bool,
+    ) -> Vec<ReportPhrase> {
+        let refused = (!is_done).then_some(ReportPhrase::Refused);
+        let of_phone = match code {
+            FeatureCode::Forward(_, Some(to)) => {
+                vec![ReportPhrase::ForwardsTo, ReportPhrase::Digits(to.clone())]
+            }
+            FeatureCode::Forward(_, None) => vec![ReportPhrase::ForwardEnded],
+            FeatureCode::ForwardNone => vec![ReportPhrase::ForwardsEnded],
+            FeatureCode::FollowMe { on, number } => {
+                let digits = number.clone().map(ReportPhrase::Digits);
+                [ReportPhrase::FollowMe(*on)]
+                    .into_iter()
+                    .chain(digits)
+                    .collect()
+            }
+            FeatureCode::DoNotDisturb(true) => vec![ReportPhrase::Silent],
+            FeatureCode::DoNotDisturb(false) => vec![ReportPhrase::Rings],
+            FeatureCode::Intercom(_)
+            | FeatureCode::Page(_)
+            | FeatureCode::NightMode(_)
+            | FeatureCode::EchoTest
+            | FeatureCode::PickUp(_)
+            | FeatureCode::Messages(_) => Vec::new(),
+            FeatureCode::CallAgain => vec![ReportPhrase::NoLastCaller],
+            FeatureCode::SignIn
+            | FeatureCode::SignOut
+            | FeatureCode::Pause(_)
+            | FeatureCode::Ready
+            | FeatureCode::ExtendWrapUp
+            | FeatureCode::Outcome(_)
+            | FeatureCode::NextTask
+            | FeatureCode::Help
+            | FeatureCode::State => {
+                let row = agent.and_then(|key| self.state.agents.get(key));
+                let Some(row) = row else {
+                    return vec![ReportPhrase::NoAgent];
+                };
+                let first = match code {
+                    FeatureCode::Outcome(place) if is_done => self.outcome_said(row, *place),
+                    FeatureCode::Help if is_done => return vec![ReportPhrase::HelpCalled],
+                    FeatureCode::State => self.waiting_for(row).into_iter().collect(),
+                    _ => Vec::new(),
+                };
+                let state = self.state_said(row);
+                return refused.into_iter().chain(first).chain(state).collect();
+            }
+        };
+        match (refused, code) {
+            (Some(_), FeatureCode::CallAgain) | (None, _) => of_phone,
+            (Some(refused), _) => vec![refused],
+        }
+    }
+
+    fn outcome_said(&self, agent: &AgentRow, place: usize) -> Vec<ReportPhrase> {
+        let name = self.outcome_at(&(agent.tenant.clone(), agent.id.clone()), place);
+        let name = name.map(|(_, name)| named(&name.replace('/', ", "), place));
+        [ReportPhrase::Outcome].into_iter().chain(name).collect()
+    }
+
+    /// The callers who wait in the queues of an agent, if there are any.
+    fn waiting_for(&self, agent: &AgentRow) -> Option<ReportPhrase> {
+        let site = self.site(&agent.tenant)?;
+        let queues = site.agents.get(&agent.id)?.queues.iter();
+        let waiting = queues.map(|queue| {
+            let key = (agent.tenant.clone(), queue.clone());
+            self.waiting_count(&key)
+        });
+        let waiting: u64 = waiting.sum();
+        let waiting = u16::try_from(waiting).unwrap_or(u16::MAX);
+        (waiting > 0).then_some(ReportPhrase::Waiting(waiting))
+    }
+
+    /// The state of an agent in words, and what follows a call or wrap-up.
+    fn state_said(&self, agent: &AgentRow) -> Vec<ReportPhrase> {
+        let phone = match self.phone_state(agent) {
+            // It is busy with this very call, unless a pause waits for the end of another one.
+            PhoneState::Busy if agent.next_pause().is_none() => PhoneState::Free,
+            other => other,
+        };
+        let paused = |reason: Option<&str>| {
+            let site = self.site(&agent.tenant);
+            let name = reason.and_then(|reason| reason_named(site?, reason));
+            [ReportPhrase::Paused].into_iter().chain(name)
+        };
+        let mut said = match agent.state(phone) {
+            AgentState::SignedOut => return vec![ReportPhrase::SignedOut],
+            AgentState::Ready => return vec![ReportPhrase::Ready],
+            AgentState::NoPhone => return vec![ReportPhrase::NoPhone],
+            AgentState::Paused => return paused(agent.paused.as_deref()).collect(),
+            AgentState::Offered | AgentState::Talking | AgentState::Held => {
+                vec![ReportPhrase::InCall]
+            }
+            AgentState::WrapUp => vec![ReportPhrase::WrapUp],
+        };
+        said.extend(
+            agent
+                .awaits_outcome()
+                .then_some(ReportPhrase::ChooseOutcome),
+        );
+        if !agent.signed_in {
+            said.extend([ReportPhrase::Afterwards, ReportPhrase::SignedOut]);
+        } else if let Some(reason) = agent.next_pause() {
+            said.push(ReportPhrase::Afterwards);
+            said.extend(paused(Some(reason)));
+        }
+        said
+    }
+
+    /// The language that a phone hears: that of the first queue of its agent, or else of the site.
+    pub(crate) fn station_language(
+        &self,
+        station: &TenantKey<Extension>,
+        agent: Option<&TenantKey<AgentId>>,
+    ) -> Language {
+        self.agent_language(&station.0, agent)
+    }
+}
+
+fn named(text: &str, place: usize) -> ReportPhrase {
+    ReportPhrase::Name {
+        text: text.to_owned(),
+        place: u16::try_from(place).unwrap_or(u16::MAX),
+    }
+}
+
+/// The reason of a pause, if the site lists it.
+fn reason_named(site: &Site, reason: &str) -> Option<ReportPhrase> {
+    let mut pauses = site.pauses.iter();
+    let place = pauses.position(|pause| pause.reason == reason)?;
+    Some(named(reason, place + 1))
+}

@@ -1,0 +1,12 @@
+//! PBX features: the stages of a call.
+
+mod conference;
+mod conference_pin;
+mod consulting;
+mod echo_test;
+mod feature_code;
+mod originating;
+mod paging;
+mod parked;
+mod parking_lot;
+mod pickup;

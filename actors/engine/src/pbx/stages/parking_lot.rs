@@ -1,0 +1,178 @@
+//! Parking lots: a transfer to the lot's number takes its first free slot, which is announced to the parker.
+
+use strowger_model::call::stage::{Originating, SlotAnnouncement, SlotReservation, Stage};
+use strowger_model::call::{Caller, Cause, DesiredLegState, LegRole};
+use strowger_model::command::CallArrived;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, TenantId};
+use strowger_model::ivr::feature_code_result::FeatureCodeReport;
+use strowger_model::ivr::speech::Language;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+
+use crate::Engine;
+use crate::call::stages::playback::{ANSWERED, PlaybackStage};
+
+impl PlaybackStage for SlotReservation {
+    fn ends_call(&self) -> bool {
+        false
+    }
+
+    fn on_timeout(&self, engine: &mut Engine, call: CallId) {
+        if self.until <= engine.state.meta.now {
+            engine.clear_call(call, ANSWERED);
+        }
+    }
+}
+
+impl Engine {
+    /// Parks the transferred party at a slot or lot.
+    pub(crate) fn park_by_transfer(
+        &mut self,
+        id: CallId,
+        number: &str,
+        by: &Caller,
+    ) -> Result<(), Cause> {
+        let tenant = &self.state.calls.get(&id).ok_or(Cause::FAILURE)?.tenant;
+        if self.park_timeout_ms(tenant, number).is_some() {
+            return self.park_at(id, number);
+        }
+        let (slot, language) = self.allocate_slot(tenant, number, by)?;
+        let transfer = self.last_transfer(id).ok_or(Cause::FAILURE)?;
+        // The recall, BLF and the CDR find the slot here.
+        transfer.to.clone_from(&slot);
+        let (leg, until) = (
+            transfer.leg,
+            self.state.meta.now.plus(limits::FINAL_PROMPT_MS),
+        );
+        self.park_at(id, &slot)?;
+        if let Some(Stage::Parked(parked)) =
+            self.state.calls.get_mut(&id).map(|call| &mut call.stage)
+        {
+            parked.announcement = Some(SlotAnnouncement {
+                leg,
+                language,
+                until,
+            });
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+        Ok(())
+    }
+
+    /// A phone has dialled a lot as the first step of an attended transfer.
+    pub(crate) fn reserve_slot(&mut self, id: CallId, lot: &str) -> Result<(), Cause> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|_| self.has_party_on_hold(id))
+            .ok_or(Cause::NOTHING_THERE)?;
+        let (slot, language) = self.allocate_slot(&call.tenant, lot, &call.from)?;
+        let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
+        let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
+        call.stage = Stage::SlotReserved(SlotReservation {
+            slot,
+            language,
+            until,
+        });
+        if let Some(caller) = call.legs.first_mut() {
+            caller.want = DesiredLegState::Answer;
+        }
+        self.state.set_deadline(until, Deadline::Call(id));
+        Ok(())
+    }
+
+    /// Releases the parker, as after any other transfer.
+    pub(crate) fn finish_slot_announcement(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        if let Some(Stage::Parked(parked)) =
+            self.state.calls.get_mut(&id).map(|call| &mut call.stage)
+        {
+            parked.announcement = None;
+        }
+        if let Some(transfer) = self.last_transfer(id) {
+            transfer.since = now;
+            let until = transfer.left_by();
+            self.state.set_deadline(until, Deadline::Call(id));
+        }
+    }
+
+    /// With `announce_call`, calls a parker who has left without hearing the slot.
+    pub(crate) fn call_parker(
+        &mut self,
+        parked: CallId,
+        slot: &str,
+        announcement: SlotAnnouncement,
+    ) -> Option<()> {
+        let parked = self.state.calls.get(&parked)?;
+        self.site(&parked.tenant)?
+            .parking
+            .get(slot)
+            .filter(|spec| spec.announce_call)?;
+        let extension = self
+            .party_at(parked, parked.leg(announcement.leg)?)
+            .extension?;
+        let targets = self.extension_targets(&(parked.tenant.clone(), extension.clone()));
+        let (address, epoch, node) = self.pick_anchor().filter(|_| !targets.is_empty())?;
+        let from = Caller::from_extension(extension.clone());
+        let arrived = CallArrived::new(
+            parked.tenant.clone(),
+            address,
+            node,
+            epoch,
+            from,
+            slot.to_owned(),
+        );
+        let mut call = self.new_call(arrived);
+        let (id, until) = (call.id, self.state.meta.now.plus(limits::FINAL_PROMPT_MS));
+        call.legs.clear();
+        call.stage = Stage::Originating(Originating {
+            until,
+            auto_answer: false,
+            called: None,
+            plays: None,
+            says: None,
+            report: Some(FeatureCodeReport::parking_slot(announcement.language, slot)),
+        });
+        self.event(
+            "call.dialled",
+            id,
+            [
+                ("from", Value::from(extension.as_str())),
+                ("to", slot.into()),
+            ],
+        );
+        self.state.calls.insert(call);
+        self.state.set_deadline(until, Deadline::Call(id));
+        for target in targets {
+            self.add_leg(id, LegRole::Extension(extension.clone()), target);
+        }
+        Some(())
+    }
+
+    /// The first free slot of a lot, and the parker's language.
+    fn allocate_slot(
+        &self,
+        tenant: &TenantId,
+        lot: &str,
+        by: &Caller,
+    ) -> Result<(String, Language), Cause> {
+        if self.parked_by(tenant, &by.number) >= limits::PARKED_PER_PARTY {
+            return Err(Cause::MANY_PARKED);
+        }
+        let taken = self.taken_slots(tenant);
+        let mut slots = self.site(tenant).ok_or(Cause::FAILURE)?.parking.iter();
+        let free = slots.find(|(slot, spec)| {
+            spec.lot.as_deref() == Some(lot) && !taken.contains(slot.as_str())
+        });
+        let (slot, _) = free.ok_or(Cause::PLACE_TAKEN)?;
+        let station = (
+            tenant.clone(),
+            by.extension.clone().ok_or(Cause::FORBIDDEN)?,
+        );
+        Ok((
+            slot.clone(),
+            self.station_language(&station, self.agent_at(&station).as_ref()),
+        ))
+    }
+}

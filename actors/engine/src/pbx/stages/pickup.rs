@@ -1,0 +1,142 @@
+//! The caller has dialled to take up another call: one that rings at a colleague, one that is parked,
+//! or one that the caller has at another phone.
+//!
+//! The caller is answered first, so that the leg can go on in the other call. If that call is gone by
+//! then, the caller hears the tone of a refused feature code.
+
+use strowger_model::call::stage::{Pickup, Stage};
+use strowger_model::call::{
+    CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
+};
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::TransferProgress;
+
+use crate::Engine;
+use crate::call::stages::{StageHandler, unanswered_ending};
+
+impl StageHandler for Pickup {
+    fn on_caller_answered(&self, engine: &mut Engine, call: CallId) {
+        if !engine.take_up(call, self) {
+            engine.reject_with_tone(call);
+        }
+    }
+
+    fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
+        Some(unanswered_ending(cause))
+    }
+
+    fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
+}
+
+impl Engine {
+    /// Answers the caller, who then takes up another call.
+    pub(crate) fn start_pickup(&mut self, id: CallId, what: Pickup) {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::Pickup(what.clone());
+        let Some(caller) = call.legs.first_mut() else {
+            return;
+        };
+        caller.want = DesiredLegState::Answer;
+        // Somebody for whom a program dials has answered already.
+        if caller.seen == ObservedLegState::Answered && !self.take_up(id, &what) {
+            self.reject_with_tone(id);
+        }
+    }
+
+    /// There is nothing left to take up.
+    pub(crate) fn reject_with_tone(&mut self, id: CallId) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = Stage::Confirming(ConfirmationTone::Refused);
+        }
+    }
+
+    /// The caller of `id` has been answered and takes up the other call. False if that call is gone, or
+    /// somebody else has it.
+    fn take_up(&mut self, id: CallId, what: &Pickup) -> bool {
+        let Some(caller) = self.state.calls.get(&id).and_then(CallRow::caller) else {
+            return false;
+        };
+        let caller = caller.id;
+        let taken = match what.replaces {
+            Some(leg) => self.replace_leg((id, caller), what.call, leg),
+            None => self.answer_instead((id, caller), what.call),
+        };
+        if taken {
+            if let Some(call) = self.state.calls.get_mut(&id) {
+                call.joined = Some(what.call);
+            }
+            self.close_call(id, (Disposition::Answered, Cause::NORMAL));
+        }
+        taken
+    }
+
+    /// The caller answers a call that rings elsewhere or is parked.
+    fn answer_instead(&mut self, (id, caller): (CallId, LegId), other: CallId) -> bool {
+        let from = self.state.calls.get(&id).map(|call| call.from.clone());
+        let Some(extension) = from.and_then(|from| from.extension) else {
+            return false;
+        };
+        let call = self.state.calls.get(&other);
+        let call = call.filter(|call| {
+            call.is_ringing()
+                || call.parked_slot().is_some()
+                || self.may_pick_up_queued(call, &extension)
+        });
+        let Some(call) = call else {
+            return false;
+        };
+        let queued_for = call
+            .is_waiting()
+            .then(|| (call.tenant.clone(), extension.clone()));
+        if self.recalled_from_slot(call).is_some() {
+            self.set_transfer_progress(other, TransferProgress::Over(Cause::NORMAL));
+        }
+        let by = Value::from(extension.as_str());
+        self.event("call.picked_up", other, [("by", by)]);
+        if let Some(station) = queued_for {
+            return self.pick_up_queued((id, caller), other, &station).is_some();
+        }
+        let role = LegRole::Extension(extension);
+        let Some(leg) = self.move_leg((id, caller), other, role) else {
+            return false;
+        };
+        // As if a phone of the dialled party had answered.
+        self.emit_party_event("call.answered", other, leg.id);
+        self.connect_answered_leg(other, leg.id);
+        true
+    }
+
+    /// The caller takes the place of a leg of the same party. The talk goes on, and the old phone is
+    /// let go.
+    fn replace_leg(&mut self, (id, caller): (CallId, LegId), other: CallId, old: LegId) -> bool {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&other);
+        let call = call.filter(|call| {
+            call.connected_legs()
+                .any(|leg| leg.id == old && leg.is_live())
+        });
+        let call = call.filter(|call| call.legs.len() < limits::LEGS_PER_CALL);
+        let Some((call, leg)) = call.and_then(|call| Some((call, call.leg(old)?))) else {
+            return false;
+        };
+        let (role, before) = (leg.role.clone(), call.role_after_move(leg));
+        if self.move_leg((id, caller), other, role).is_none() {
+            return false;
+        }
+        let Some(call) = self.state.calls.get_mut(&other) else {
+            return false;
+        };
+        if let Some(leg) = call.leg_mut(old) {
+            (leg.role, leg.want) = (before, DesiredLegState::End(Cause::NORMAL));
+        }
+        call.replace_party_leg(old, caller);
+        call.update_hold_time(now);
+        let fields = [("leg", Value::from(caller.to_string()))];
+        self.event("call.replaced", other, fields);
+        true
+    }
+}

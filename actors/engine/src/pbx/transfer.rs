@@ -1,0 +1,211 @@
+//! Transfer (RFC 3515, RFC 5589 §6): one party of a talk passes the other one on to a third and
+//! leaves. If it has asked the third one first, in a call of its own, the two calls are joined
+//! ([`join`](crate::call::join)).
+//!
+//! A transfer leads where the party that asks for it may dial. If nobody answers, the party passed
+//! on comes back to the one that asked: on the line, or by ringing there again. If that fails too, a
+//! caller from a queue returns to that queue; any other gets voicemail or an announcement. A caller whose
+//! agent's phone has died returns to the queue as well, and so may a caller who is forgotten on hold (`hold`).
+
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, SkippedAgent};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
+
+use crate::Engine;
+
+/// Whether the third party is asked before the other one is passed on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransferMode {
+    /// It is not.
+    Nobody,
+    /// In another call, in which the party that asks has this leg.
+    There(OtherLeg),
+    /// In the same call.
+    Here,
+}
+
+impl Engine {
+    /// A transferor who hangs up without having resumed the call after a failed transfer is recalled, however long
+    /// ago it failed. Must run before the ending leg's hold state is cleared.
+    pub(crate) fn extend_recall_window(&mut self, id: CallId, leg: LegId, cause: Cause) {
+        let now = self.state.meta.now;
+        let is_left_on_hold = self.state.calls.get(&id).is_some_and(|call| {
+            let holds = call
+                .leg(leg)
+                .is_some_and(|row| row.held && row.want == DesiredLegState::Answer);
+            holds
+                && call.transfers.last().is_some_and(|last| {
+                    last.leg == leg
+                        && last.had_no_effect()
+                        && call.held_since.is_some_and(|since| since <= last.since)
+                })
+        });
+        if is_left_on_hold
+            && cause != Cause::SILENCE
+            && self.has_level(3)
+            && let Some(last) = self.last_transfer(id)
+        {
+            last.since = now;
+        }
+    }
+
+    /// The last transfer of a call.
+    pub(crate) fn last_transfer(&mut self, id: CallId) -> Option<&mut Transfer> {
+        self.state.calls.get_mut(&id)?.transfers.last_mut()
+    }
+
+    /// Notes how far the last transfer has come. Its outcome is an event, for programs.
+    pub(crate) fn set_transfer_progress(&mut self, id: CallId, progress: TransferProgress) {
+        let now = self.state.meta.now;
+        let Some(last) = self.last_transfer(id) else {
+            return;
+        };
+        let before = std::mem::replace(&mut last.progress, progress);
+        last.since = now;
+        let outcome = match (before, progress) {
+            (
+                TransferProgress::Rings,
+                TransferProgress::Over(cause) | TransferProgress::Returns(cause),
+            ) => cause,
+            // Until it begins, a transfer counts as forbidden.
+            (TransferProgress::Over(Cause::FORBIDDEN), TransferProgress::Over(cause)) => cause,
+            _ => return,
+        };
+        let fields = [
+            ("by", Value::from(last.by.as_str())),
+            ("to", last.to.as_str().into()),
+            ("status", u64::from(outcome.status).into()),
+        ];
+        let leg = last.leg;
+        self.event("call.transfer_ended", id, fields);
+        if outcome.status >= 300 && outcome != Cause::CANCELLED {
+            self.report_unanswered_leg(id, leg, outcome);
+        }
+    }
+
+    /// The progress of the last transfer of a call.
+    pub(crate) fn transfer_progress(&self, id: CallId) -> Option<TransferProgress> {
+        let last = self.state.calls.get(&id)?.transfers.last()?;
+        Some(last.progress)
+    }
+
+    /// An agent who passes a caller on to a queue is not offered that caller at once.
+    pub(crate) fn exclude_transferor(&mut self, id: CallId) {
+        let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let last = call.transfers.last().and_then(|last| last.talk.as_ref());
+        let agent = last.and_then(|talk| talk.agent.clone());
+        if let Some((visit, agent)) = call.visit.as_mut().zip(agent) {
+            visit.passed_over.push(SkippedAgent {
+                agent,
+                until: Some(until),
+            });
+            self.state.set_deadline(until, Deadline::Call(id));
+        }
+    }
+
+    /// The party that was passed on has somebody to talk with, or a place in a queue. The one that
+    /// passed it on should hang up now.
+    pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
+        match self.transfer_progress(id) {
+            None | Some(TransferProgress::Over(_)) => {}
+            Some(TransferProgress::Returns(cause)) => {
+                self.set_transfer_progress(id, TransferProgress::Over(cause))
+            }
+            Some(TransferProgress::Rings) => {
+                self.release_transferor(id);
+                let call = self.state.calls.get(&id);
+                let passed = call.and_then(|call| {
+                    let talk = call.transfers.last()?.talk.clone()?;
+                    Some((call.tenant.clone(), talk))
+                });
+                if let Some((tenant, talk)) = passed {
+                    self.count_transfer(id, &tenant, &talk);
+                }
+            }
+        }
+    }
+
+    /// The last transfer has succeeded, or the party is parked or back in its queue: the one that it
+    /// talked with should hang up now.
+    pub(crate) fn release_transferor(&mut self, id: CallId) {
+        self.end_transferor_talk(id);
+        self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
+        if let Some(until) = self.last_transfer(id).map(|last| last.left_by()) {
+            self.state.set_deadline(until, Deadline::Call(id));
+        }
+    }
+
+    /// Phones that have passed their party on and did not hang up are told to.
+    pub(crate) fn transferors_due(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let call = self.state.calls.get(&id);
+        let all = call.into_iter().flat_map(|call| &call.transfers);
+        let is_due = |one: &&Transfer| {
+            one.progress == TransferProgress::Over(Cause::NORMAL)
+                && one.left_by() <= now
+                && call.is_some_and(|call| !call.is_announcing_slot_to(one.leg))
+        };
+        let due: Vec<LegId> = all.filter(is_due).map(|one| one.leg).collect();
+        for leg in due {
+            let row = self.state.calls.get(&id).and_then(|call| call.leg(leg));
+            if row.is_some_and(|row| row.is_live() && row.want == DesiredLegState::Answer) {
+                self.mark_ending(id, leg, Cause::NORMAL);
+            }
+        }
+    }
+
+    /// The talk of the party that passes the other one on is over and counted. An agent who passes a
+    /// caller on is free when the agent's leg has ended; an agent who is passed on talks on.
+    pub(crate) fn end_transferor_talk(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.return_path.clear();
+        let talks_on = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
+        if call.caller().is_some_and(talks_on) {
+            call.talk_ended_at = None;
+            return;
+        }
+        if call.answered_at.is_none() {
+            return;
+        }
+        // A party that asks first holds the other one meanwhile, which counts as talk.
+        let blind = call.transfers.last().filter(|last| !last.asks_first);
+        let asked_at = blind.map_or(now, |last| last.at);
+        call.talk_ended_at.get_or_insert(asked_at);
+        let before = call.clone();
+        let talk = Talk::for_call(&before, now);
+        let talk_ms = talk.talk_ms;
+        if let Some(last) = call.transfers.last_mut() {
+            last.talk = Some(talk);
+        }
+        (call.visit, call.agent, call.preferred) = (None, None, None);
+        (call.answered_at, call.talk_ended_at) = (None, None);
+        (call.held_since, call.held_ms, call.alone_ms) = (None, 0, 0);
+        let talked = self.count_talk(&before, talk_ms);
+        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.counted.extend(talked);
+        }
+    }
+
+    /// The party that was passed on has left, or the call is ended by hand.
+    pub(crate) fn abandon_transfer(&mut self, id: CallId) {
+        if self
+            .state
+            .calls
+            .get(&id)
+            .is_some_and(CallRow::is_transferring)
+        {
+            self.end_transferor_talk(id);
+            self.set_transfer_progress(id, TransferProgress::Over(Cause::CANCELLED));
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! Transfers are carried out: the party that is passed on goes to the third one, to a queue or to a parking
+//! place, and comes back if nobody answers. A caller whose agent's phone has died returns to the queue, and so may a
+//! caller who is forgotten on hold (`hold`).
+//!
+//! [`transfer`](crate::pbx::transfer) has what the row of the call says of this.
+
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{
+    CallRow, Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole,
+    LegRow,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_model::pbx::transfer::{Transfer, TransferProgress};
+use strowger_state::pbx::transfer::named_queue;
+
+use crate::Engine;
+
+impl Engine {
+    /// A deadline has passed while two parties talk: the caller may have been on hold for too long.
+    pub(crate) fn hold_due(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let Some((until, held)) = self.hold_deadline(call).zip(call.agent_hold()) else {
+            return;
+        };
+        if until > now {
+            // The hold began anew after the deadline was set.
+            return self.state.set_deadline(until, Deadline::Call(id));
+        }
+        if self.is_in_other_call(call, held.leg) {
+            return self
+                .state
+                .set_deadline(now.plus(limits::HOLD_AGAIN_MS), Deadline::Call(id));
+        }
+        let (leg, agent) = (held.leg, held.agent.clone());
+        if let Some(queue) = call.origin_queue(leg).cloned() {
+            self.go_back_to_queue(id, (leg, &agent), queue);
+            self.exclude_transferor(id);
+        }
+    }
+
+    /// A party has been parked long enough: the phones of the party that parked it ring.
+    pub(crate) fn recall_parked(&mut self, id: CallId, place: &str) {
+        self.event("call.returned", id, [("place", Value::from(place))]);
+        self.ring_back(id, Cause::NO_ANSWER);
+    }
+
+    /// Rings where the last transfer leads.
+    pub(crate) fn route_transfer(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        by: &Caller,
+    ) -> Result<(), Cause> {
+        let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
+        let to = call.transfers.last().map(|last| last.to.clone());
+        let (to, tenant) = (to.unwrap_or_default(), call.tenant.clone());
+        let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
+        let named = named_queue(site, &to).filter(|_| by.extension.is_some() && self.has_level(2));
+        let leads_to =
+            named.unwrap_or_else(|| route(site, |hours| self.is_open(&tenant, hours), by, &to));
+        let leads_to = self.or_direct_voicemail(site, by, &to, leads_to);
+        let is_there = |leg: &LegRow| match &leads_to {
+            Destination::Extension(number) => {
+                self.party_at(call, leg).extension.as_ref() == Some(number)
+            }
+            Destination::Trunk { number, .. } => {
+                matches!(&leg.role, LegRole::Trunk(_, own) if own == number)
+            }
+            Destination::Queue { .. }
+            | Destination::Group(_)
+            | Destination::Script(_)
+            | Destination::Emergency { .. }
+            | Destination::Code(..)
+            | Destination::Closed(_)
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Refused(_) => false,
+        };
+        // To a party of this very talk.
+        let is_loop = call.connected_legs().any(is_there);
+        self.begin_transfer_ringing(id, leg);
+        let first = self.state.calls.get(&id).and_then(CallRow::caller);
+        let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
+        let refused = match leads_to {
+            _ if is_loop => return Err(Cause::from_status(482)),
+            Destination::Extension(extension) => self.route_to_extension(id, &extension, None),
+            Destination::Trunk { to, .. } => {
+                let by = by.extension.clone().ok_or(Cause::FORBIDDEN)?;
+                let forwarded = ForwardInfo::new(&by, &to, ForwardReason::Transfer, None);
+                self.ring_trunk(id, None, Some(forwarded))
+            }
+            // An agent cannot wait for an agent.
+            Destination::Queue { .. } if is_agent => return Err(Cause::FORBIDDEN),
+            Destination::Queue { .. } if self.exceeds_queued_call_limit(id) => {
+                return Err(Cause::QUEUED);
+            }
+            Destination::Queue {
+                queue,
+                greeting,
+                music,
+            } => {
+                self.transfer_succeeded(id);
+                self.arrive_in_queue(id, queue, greeting, music);
+                self.exclude_transferor(id);
+                None
+            }
+            Destination::Group(group) => self.ring_group(id, group, None),
+            Destination::Script(_) if is_agent => return Err(Cause::FORBIDDEN),
+            Destination::Script(script) => self.route_to_ivr(id, script),
+            Destination::Parking(place) => {
+                self.park_by_transfer(id, &place, by)?;
+                None
+            }
+            Destination::Room(room) => {
+                if let Some(cause) = self.room_transfer_rejection(id, &room, by.extension.as_ref())
+                {
+                    return Err(cause);
+                }
+                self.transfer_succeeded(id);
+                self.route_to_room(id, room, by.extension.as_ref())
+            }
+            Destination::Closed(_) => return Err(Cause::CLOSED),
+            Destination::Emergency { .. } | Destination::Code(..) => {
+                return Err(Cause::FORBIDDEN);
+            }
+            Destination::Refused(cause) => return Err(cause),
+        };
+        refused.map_or(Ok(()), |(_, cause)| Err(cause))
+    }
+
+    /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
+    pub(crate) fn begin_transfer_ringing(&mut self, id: CallId, leg: LegId) {
+        let now = self.state.meta.now;
+        let until = now.plus(limits::TRANSFER_RING_MS);
+        self.cancel_conference_invites(id);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        let other = call.peers(leg).next().map(|other| other.id);
+        if let Some(other) = other {
+            call.move_leg_first(other);
+        }
+        call.stage = Stage::ringing(until);
+        call.forward = None;
+        call.update_hold_time(now);
+        self.set_transfer_progress(id, TransferProgress::Rings);
+        self.state.set_deadline(until, Deadline::Call(id));
+    }
+
+    /// The far end of a leg has hung up. True when it had passed on the party it talked with, or
+    /// had tried to a moment ago: phones ring for that party, which is not left alone.
+    pub(crate) fn transferor_left(&mut self, id: CallId, leg: LegId) -> bool {
+        let Some(call) = self.state.calls.get(&id) else {
+            return false;
+        };
+        let Some(last) = call.transfers.last().filter(|last| last.leg == leg) else {
+            return false;
+        };
+        let stays = call.peers(leg).next().map(|other| other.id);
+        let is_fresh = self.state.meta.now.since(last.since) < limits::TRANSFER_LEFT_MS;
+        match last.progress {
+            TransferProgress::Rings => {
+                self.end_transferor_talk(id);
+                true
+            }
+            // Many phones hang up as soon as their request is accepted.
+            TransferProgress::Over(cause)
+                if stays.is_some() && is_fresh && cause != Cause::NORMAL && last.talk.is_none() =>
+            {
+                // A request that was refused at once has not changed the order of the parties.
+                if let Some((call, stays)) = self.state.calls.get_mut(&id).zip(stays) {
+                    call.move_leg_first(stays);
+                }
+                self.end_transferor_talk(id);
+                self.ring_back(id, cause)
+            }
+            TransferProgress::Over(_) | TransferProgress::Returns(_) => false,
+        }
+    }
+
+    /// The phone of an agent has died in a talk with a caller from a queue: the caller goes back
+    /// there, before all who came later. False when the leg ended in another way.
+    pub(crate) fn requeue_after_phone_loss(&mut self, id: CallId, leg: &LegRow) -> bool {
+        let Some(call) = self.state.calls.get(&id) else {
+            return false;
+        };
+        let queue = leg
+            .cause
+            .and_then(|cause| call.requeue_target(leg.id, cause));
+        let (LegRole::Agent(agent), Some(queue)) = (&leg.role, queue.cloned()) else {
+            return false;
+        };
+        let key = (call.tenant.clone(), agent.clone());
+        self.go_back_to_queue(id, (leg.id, agent), queue);
+        // The agent is free for this caller as soon as for any other: nobody who came later goes first.
+        self.phone_lost_in_call(&key);
+        true
+    }
+
+    /// The caller whom the agent at this leg has served goes back to the queue, before all who came
+    /// later.
+    fn go_back_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
+        let now = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.transfers.push(Transfer::new(
+            leg,
+            agent.to_string(),
+            format!("queue:{queue}"),
+            now,
+        ));
+        self.event(
+            "call.requeued",
+            id,
+            [("agent", Value::from(agent.as_str()))],
+        );
+        self.release_transferor(id);
+        self.enter_other_queue(id, queue);
+    }
+
+    /// Rings the phones of the party that passed the other one on, and has hung up. The other one
+    /// must be the first party of the call: phones ring for that one only.
+    fn ring_back(&mut self, id: CallId, cause: Cause) -> bool {
+        let now = self.state.meta.now;
+        let until = now.plus(limits::TRANSFER_RING_MS);
+        self.set_transfer_progress(id, TransferProgress::Returns(cause));
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return false;
+        };
+        call.stage = Stage::ringing(until);
+        call.forward = None;
+        call.update_hold_time(now);
+        self.state.set_deadline(until, Deadline::Call(id));
+        let call = self.state.calls.get(&id);
+        let extension = call.and_then(|call| {
+            let leg = call.leg(call.transfers.last()?.leg)?;
+            Some((call.tenant.clone(), self.party_at(call, leg).extension?))
+        });
+        let refused = extension.is_none_or(|key| {
+            let targets = self.extension_targets(&key);
+            self.ring(id, &LegRole::Extension(key.1), targets).is_some()
+        });
+        !refused || self.recall_transfer(id, cause)
+    }
+
+    /// No phone rings any more for a party that was passed on: where it goes now. False when there
+    /// is nowhere left.
+    pub(crate) fn recall_transfer(&mut self, id: CallId, cause: Cause) -> bool {
+        let now = self.state.meta.now;
+        let progress = self.transfer_progress(id);
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return false;
+        };
+        let last = call.transfers.last();
+        let Some((leg, talk)) = last.map(|last| (last.leg, last.talk.clone())) else {
+            return false;
+        };
+        let rung = |leg: &&mut LegRow| {
+            leg.is_live() && leg.want == DesiredLegState::Alert && !leg.is_monitor()
+        };
+        for leg in call.legs.iter_mut().skip(1).filter(rung) {
+            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
+        }
+        match progress {
+            None | Some(TransferProgress::Over(_)) => false,
+            Some(TransferProgress::Rings) if call.leg(leg).is_some_and(LegRow::is_live) => {
+                call.stage = Stage::bridged(leg);
+                call.update_hold_time(now);
+                self.set_transfer_progress(id, TransferProgress::Over(cause));
+                true
+            }
+            Some(TransferProgress::Rings) => self.ring_back(id, cause),
+            Some(TransferProgress::Returns(cause)) => {
+                let call = self.state.calls.get(&id);
+                let was_parked = call.is_some_and(|call| self.recalled_from_slot(call).is_some());
+                self.set_transfer_progress(id, TransferProgress::Over(cause));
+                let tenant = self.state.calls.get(&id).map(|call| &call.tenant);
+                let site = tenant.and_then(|tenant| self.site(tenant));
+                let queue = talk.and_then(|talk| talk.queue).filter(|queue| {
+                    !self.has_level(3) || site.is_some_and(|site| site.queues.contains_key(queue))
+                });
+                let goes_on = queue.is_some();
+                if let Some(queue) = queue {
+                    self.enter_other_queue(id, queue);
+                }
+                goes_on || was_parked && self.park_again(id) || self.recall_failed(id, cause)
+            }
+        }
+    }
+
+    /// Neither the target nor the transferor answered: the caller gets the mailbox of either, or an announcement.
+    /// False below feature level 3.
+    fn recall_failed(&mut self, id: CallId, cause: Cause) -> bool {
+        let call = self.state.calls.get(&id).filter(|_| self.has_level(3));
+        let Some((call, transfer)) = call.and_then(|call| Some((call, call.transfers.last()?)))
+        else {
+            return false;
+        };
+        let (tenant, caller) = (call.tenant.clone(), self.served_party(call).extension);
+        let transferor = Extension::from(transfer.by.as_str());
+        let mut owners = Vec::new();
+        if let Destination::Extension(target) = self.route_forward(id, &transferor, &transfer.to) {
+            let when = if cause == Cause::BUSY {
+                ForwardWhen::Busy
+            } else {
+                ForwardWhen::NoAnswer
+            };
+            owners.push((target, when));
+        }
+        owners.push((transferor, ForwardWhen::NoAnswer));
+        let has_voicemail = owners.into_iter().any(|(owner, when)| {
+            caller.as_ref() != Some(&owner)
+                && self.reach_mailbox(id, &(tenant.clone(), owner), when)
+        });
+        if !has_voicemail {
+            self.announce_failure(id, (Disposition::NoAnswer, cause));
+        }
+        true
+    }
+
+    /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
+    pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
+        if !self.reach_forwarders_mailbox(id) && !self.recall_transfer(id, ending.1) {
+            self.fail_call(id, ending);
+        }
+    }
+
+    /// After conditional forwarding to an outside number has failed, the forwarding extension's voicemail answers.
+    fn reach_forwarders_mailbox(&mut self, id: CallId) -> bool {
+        let call = self.state.calls.get(&id);
+        let Some(call) = call.filter(|call| self.has_level(3) && call.may_forward()) else {
+            return false;
+        };
+        let last = call.legs.iter().rfind(|leg| !leg.is_monitor());
+        let failed = last.filter(|leg| {
+            matches!(leg.role, LegRole::Trunk(..))
+                && leg.answered_at.is_none()
+                && leg.started_at >= call.ringing_since()
+        });
+        let Some(forwarded) = failed.and_then(|leg| leg.forwarded.as_ref()) else {
+            return false;
+        };
+        let (tenant, forwarders) = (call.tenant.clone(), forwarded.forwarders());
+        forwarders.into_iter().rev().any(|one| {
+            let ForwardReason::Set(when) = one.why else {
+                return false;
+            };
+            self.reach_mailbox(id, &(tenant.clone(), one.by), when)
+        })
+    }
+}

@@ -1,0 +1,4 @@
+//! Rules of quality reviews.
+
+mod actions;
+mod intake;

@@ -1,0 +1,298 @@
+//! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls
+//! are recorded.
+//!
+//! Invariants: a call has one recording, also after a takeover or a transfer; no call is recorded for
+//! which the site says "never", or one of whose parties has refused, in this call or in one from which it
+//! came; an emergency call is never recorded. A conference room has its own recording (`room`).
+
+use strowger_model::call::CallRow;
+use strowger_model::command::{RecordingChange, Rejection, Reply};
+use strowger_model::ids::{CallId, LegId, QueueName, RecordingId, TenantId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::recording::{RecordingNotice, RecordingRow, Review};
+use strowger_model::site::RecordRule;
+use strowger_model::time::TimeMs;
+
+use crate::Engine;
+
+impl Engine {
+    /// Brings the recording of a call that has changed up to date with those who take part in it.
+    pub(crate) fn update_recording(&mut self, id: CallId) {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.is_open_to_recording());
+        let Some(call) = call else { return };
+        let talks = call.is_recordable();
+        if !talks && !call.has_queue_position() {
+            return;
+        }
+        let rule = self.recording_policy(call);
+        let is_barred = rule == Some(RecordRule::Never) && call.recording.id.is_some();
+        let is_changed = call.recording.is_barred != is_barred;
+        let begins = call.recording.id.is_none() && talks;
+        if rule == Some(RecordRule::Always) {
+            self.announce_recording(id);
+            if begins {
+                self.begin_recording(id);
+            }
+        }
+        if is_changed && let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.recording.is_barred = is_barred;
+        }
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.is_recordable() && call.recording.running().is_some());
+        let queue = call.and_then(|call| {
+            self.recorded_queue(call)
+                .filter(|queue| !call.recording.queues.contains(*queue))
+        });
+        if let Some(queue) = queue.cloned() {
+            self.note_recorded_queue(id, queue);
+        }
+    }
+
+    /// The queue to which the audio that is recorded now belongs.
+    fn recorded_queue<'c>(&self, call: &'c CallRow) -> Option<&'c QueueName> {
+        call.current_queue()
+            .filter(|_| call.visit.is_some() || self.has_level(3))
+    }
+
+    fn save_recording(&mut self, id: CallId, ended_at: Option<TimeMs>) {
+        let row = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| self.attributed_recording(call, ended_at));
+        self.state.batch.recordings.extend(row);
+    }
+
+    /// A talk of this queue is heard in the recording from now on. That decides who may hear it, also while
+    /// the call goes on.
+    fn note_recorded_queue(&mut self, id: CallId, queue: QueueName) {
+        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.recording.queues.insert(queue);
+            self.save_recording(id, None);
+        }
+    }
+
+    /// Ends the recording of a call for good: others come to it who are told nothing.
+    pub(crate) fn disable_recording(&mut self, id: CallId) {
+        let now = self.state.meta.now;
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.recording.is_over = true;
+            self.save_recording(id, Some(now));
+        }
+    }
+
+    /// From now on the parties are to hear that the call is recorded, if the site says so.
+    fn announce_recording(&mut self, id: CallId) {
+        let call = self.state.calls.get(&id);
+        let call = call.filter(|call| call.recording.notice.is_none());
+        let site = call.and_then(|call| self.site(&call.tenant));
+        let Some(sound) = site.and_then(|site| site.recordings.notice) else {
+            return;
+        };
+        let since = self.state.meta.now;
+        if let Some(call) = self.state.calls.get_mut_quietly(&id) {
+            call.recording.notice = Some(RecordingNotice { sound, since });
+        }
+    }
+
+    fn begin_recording(&mut self, id: CallId) {
+        let (recording, now) = (RecordingId(self.mint_id()), self.state.meta.now);
+        let queue = self
+            .state
+            .calls
+            .get(&id)
+            .and_then(|call| self.recorded_queue(call))
+            .cloned();
+        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        call.recording.id = Some(recording);
+        call.recording.began_at = now;
+        call.recording.queues.extend(queue);
+        self.save_recording(id, None);
+        let fields = [("recording", Value::from(recording.to_string()))];
+        self.event("call.recorded", id, fields);
+    }
+
+    /// Begins, pauses or resumes the recording of a call, by command.
+    pub(crate) fn record_by_command(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        on: bool,
+    ) -> Result<(), Rejection> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.tenant == *tenant);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let has_begun = call.recording.id.is_some();
+        let can_begin = call.is_recordable() || has_begun;
+        let rule = self.recording_policy(call);
+        let may_record = matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand));
+        let why = if call.recording.is_refused {
+            format!("a party of {id} is not to be recorded")
+        } else if !call.is_open_to_recording() || !can_begin {
+            format!("there is no talk in {id} to record now")
+        } else if on && self.exceeds_storage_quota(call) {
+            format!("the client of {id} has used up its storage quota")
+        } else if on && !may_record {
+            format!("the site lets nobody record {id}; see its keys `record`")
+        } else if !on && !has_begun {
+            format!("{id} is not being recorded")
+        } else {
+            self.switch_recording(id, on);
+            return Ok(());
+        };
+        Err(Rejection::Conflict(why))
+    }
+
+    fn switch_recording(&mut self, id: CallId, on: bool) {
+        let recording = self.state.calls.get(&id).map(|call| &call.recording);
+        let Some(recording) = recording else { return };
+        let begins = recording.id.is_none();
+        let changes = recording.is_paused == on;
+        if begins {
+            self.announce_recording(id);
+            return self.begin_recording(id);
+        }
+        if !changes {
+            return;
+        }
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.recording.is_paused = !on;
+        }
+        let kind = if on {
+            "call.recording_resumed"
+        } else {
+            "call.recording_paused"
+        };
+        self.event(kind, id, []);
+    }
+
+    /// Somebody has dialled the code that begins the recording, or pauses it while it runs.
+    pub(crate) fn toggle_recording(&mut self, id: CallId, leg: LegId) {
+        let call = self.state.calls.get(&id);
+        let call = call.filter(|call| self.can_toggle_recording(call, leg));
+        let runs = call.map(|call| call.recording.running().is_some());
+        if let Some(runs) = runs {
+            self.switch_recording(id, !runs);
+        }
+    }
+
+    /// The caller has pressed a key. If it refuses the recording, what there is of it is deleted.
+    pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
+        let call = self.state.calls.get(&id);
+        let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
+        // The sealed levels rewrite the row for any digit, and the state hash covers writes.
+        self.state.calls.get_mut(&id).is_some() && refuses && self.opt_out_of_recording(id)
+    }
+
+    /// Deletes a call's recording, and prevents another.
+    pub(crate) fn opt_out_of_recording(&mut self, id: CallId) -> bool {
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return false;
+        };
+        call.recording.is_refused = true;
+        let begun = call.recording.id.take();
+        self.state.batch.unrecorded.extend(begun);
+        self.event("call.recording_refused", id, []);
+        true
+    }
+
+    /// The screens of the agents who talk in a recording show the mark that was left on it.
+    fn show_review(&mut self, row: &RecordingRow) {
+        for agent in &row.agents {
+            let agent = (row.tenant.clone(), agent.clone());
+            let Some(agent) = self.state.agents.get_mut_quietly(&agent) else {
+                continue;
+            };
+            let reviewed = &mut agent.workplace.reviewed;
+            reviewed.retain(|one| *one != row.id);
+            if reviewed.len() >= limits::REVIEWS_PER_AGENT {
+                reviewed.remove(0);
+            }
+            reviewed.push(row.id);
+        }
+    }
+
+    /// Somebody leaves a mark on a recording, holds it, or removes it.
+    pub(crate) fn change_recording(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: RecordingId,
+        change: RecordingChange,
+    ) -> Reply {
+        let key = id.0.to_be_bytes();
+        let (now, by) = (
+            self.state.meta.now,
+            self.state.batch.author.clone().unwrap_or_default(),
+        );
+        // Of somebody who was erased it stays only for as long as somebody has to keep it.
+        let is_due = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
+        self.state.batch.erases |= is_due;
+        let mut writer = self.writer(rows);
+        let row = writer.read::<RecordingRow>(Table::Recording, &key);
+        let Some(mut row) = row.filter(|row| row.tenant == *tenant) else {
+            return Reply::Refused(Rejection::NotFound(format!("recording {id}")));
+        };
+        match change {
+            RecordingChange::Review { mark, text } => {
+                let is_valid = (1..=5).contains(&mark) && text.len() <= limits::REVIEW_TEXT_BYTES;
+                if !is_valid {
+                    let what = "a mark is from 1 to 5, and its sentence at most 1,024 bytes long";
+                    return Reply::Refused(Rejection::Conflict(what.to_owned()));
+                }
+                row.review = Some(Review {
+                    mark,
+                    text,
+                    by,
+                    at: now,
+                });
+                writer.put(Table::Recording, &key, &row);
+                self.show_review(&row);
+                return Reply::Done;
+            }
+            RecordingChange::Hold(_) if is_due => {
+                writer.delete(Table::Recording, &key);
+                self.release_flow_recording_quota(row.spoken_ms());
+                return Reply::Done;
+            }
+            RecordingChange::Hold(on) => {
+                row.is_held = on;
+                // Client retention may have skipped it while it was held.
+                writer.update_storage(&row, |storage| {
+                    storage.recordings_swept_to =
+                        storage.recordings_swept_to.min(id.0.saturating_sub(1));
+                });
+            }
+            RecordingChange::Remove if row.is_held => {
+                let what = format!("{id} is held; let it go first");
+                return Reply::Refused(Rejection::Conflict(what));
+            }
+            RecordingChange::Remove if row.ended_at.is_none() => {
+                let what = format!("the call of {id} still goes on");
+                return Reply::Refused(Rejection::Conflict(what));
+            }
+            RecordingChange::Remove => {
+                writer.delete(Table::Recording, &key);
+                self.release_flow_recording_quota(row.spoken_ms());
+                return Reply::Done;
+            }
+        }
+        writer.put(Table::Recording, &key, &row);
+        Reply::Done
+    }
+}

@@ -1,0 +1,8 @@
+//! Call recording: the rules that `apply` runs.
+
+mod control;
+mod policy;
+mod recheck;
+mod replicas;
+mod room;
+mod stages;

@@ -1,0 +1,42 @@
+//! The recording policy: one function of a call's parties, queue, numbers, ring group, route, room, campaign
+//! and client.
+//!
+//! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
+//! of its own. Site changes, storage quota changes, sign-in and sign-out re-evaluate it too.
+
+use strowger_model::call::CallRow;
+use strowger_model::ids::CallId;
+use strowger_model::site::RecordRule;
+
+use crate::Engine;
+
+impl Engine {
+    /// A party moves from one call into another, and its recording rule, opt-out and pause move with it.
+    pub(crate) fn inherit_recording(&mut self, from: CallId, to: CallId) {
+        let Some(source) = self.state.calls.get(&from) else {
+            return;
+        };
+        let (before, rule) = (source.recording.clone(), self.rule_without_agents(source));
+        let inherits = self.has_level(2);
+        let Some(recording) = self
+            .state
+            .calls
+            .get_mut(&to)
+            .map(|call| &mut call.recording)
+        else {
+            return;
+        };
+        recording.is_refused |=
+            before.is_refused || before.is_over || rule == Some(RecordRule::Never);
+        if inherits {
+            let started = before.id.map(|_| RecordRule::Always);
+            recording.inherited = recording.inherited.max(rule).max(started);
+            recording.is_paused |= before.is_paused && recording.id.is_none();
+        }
+    }
+
+    /// True if the call's first party has opted out, or has come by a way that is never recorded.
+    pub(crate) fn forbids_recording(&self, call: &CallRow) -> bool {
+        call.recording.is_refused || self.rule_without_agents(call) == Some(RecordRule::Never)
+    }
+}

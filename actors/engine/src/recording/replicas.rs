@@ -1,0 +1,137 @@
+//! The sound of recordings: its keys, and which nodes have it.
+//!
+//! Invariants: a recording keeps the first key it gets, and that goes with its row; a node is named as one
+//! that has the sound only after all of it is on its disk; nothing here brings back a recording that was
+//! deleted.
+
+use std::collections::BTreeSet;
+
+use strowger_model::cluster::address::NodeRow;
+use strowger_model::cluster::host::DiskStatus;
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::ids::{NodeId, RecordingId};
+use strowger_model::ports::{Rows, Table};
+use strowger_model::recording::archive::ArchiveObject;
+use strowger_model::recording::{AudioReplica, RecordingRow, SealedKey};
+use strowger_model::voicemail::mailbox::{VoicemailKey, VoicemailRow};
+
+use crate::Engine;
+
+impl Engine {
+    /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
+    pub(crate) fn can_store_audio(&self) -> bool {
+        let stores = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
+        !self.has_level(2) || self.state.nodes.values().any(stores)
+    }
+
+    /// Gives recordings their keys. One that has a key keeps it, because sound may be sealed with it.
+    pub(crate) fn set_recording_keys(
+        &mut self,
+        rows: &mut dyn Rows,
+        keys: Vec<SealedKey>,
+    ) -> Reply {
+        let mut writer = self.writer(rows);
+        for SealedKey { recording, key } in keys {
+            let at = recording.0.to_be_bytes();
+            let row = writer.read::<RecordingRow>(Table::Recording, &at);
+            if let Some(row) = row.filter(|row| row.key.is_empty()) {
+                writer.put(Table::Recording, &at, &RecordingRow { key, ..row });
+            }
+        }
+        Reply::Done
+    }
+
+    /// The latest announced upload wins, until one is verified. Every other object gets a tombstone.
+    pub(crate) fn archive_recording(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: RecordingId,
+        object: ArchiveObject,
+    ) -> Reply {
+        let (key, name) = (id.0.to_be_bytes(), object.name.clone());
+        let mut writer = self.writer(rows);
+        let is_announced =
+            |row: &RecordingRow| row.archive.as_ref().is_some_and(|known| known.name == name);
+        match writer.read::<RecordingRow>(Table::Recording, &key) {
+            Some(row) if row.archived().is_some() && is_announced(&row) => {}
+            Some(mut row)
+                if row.archived().is_none() && (!object.is_verified || is_announced(&row)) =>
+            {
+                if let Some(replaced) = row.archive.replace(object).filter(|old| old.name != name) {
+                    writer.tombstone(replaced.name);
+                }
+                writer.put(Table::Recording, &key, &row);
+            }
+            Some(_) | None => {
+                writer.tombstone(name);
+                return Reply::Refused(Rejection::Stale);
+            }
+        }
+        Reply::Done
+    }
+
+    pub(crate) fn archive_purged(&mut self, rows: &mut dyn Rows, names: &[String]) -> Reply {
+        let mut writer = self.writer(rows);
+        names
+            .iter()
+            .for_each(|name| writer.delete(Table::Tombstone, name.as_bytes()));
+        let is_purged = |name: &String| names.contains(name);
+        for row in self
+            .state
+            .erasures
+            .iter_mut_if(|row| row.archive_objects.iter().any(is_purged))
+        {
+            row.archive_objects.retain(|name| !is_purged(name));
+        }
+        Reply::Done
+    }
+
+    /// Notes which recordings a node has on its disk.
+    pub(crate) fn record_replicas(
+        &mut self,
+        rows: &mut dyn Rows,
+        node: NodeId,
+        copies: &[AudioReplica],
+    ) -> Reply {
+        if !self.state.nodes.contains_key(&node) {
+            return Reply::Refused(Rejection::NotFound(node.to_string()));
+        }
+        let nodes: BTreeSet<NodeId> = self.state.nodes.keys().copied().collect();
+        let mut messages = BTreeSet::new();
+        let mut writer = self.writer(rows);
+        for copy in copies {
+            let at = copy.recording.0.to_be_bytes();
+            if let Some(mut row) = writer.read::<RecordingRow>(Table::Recording, &at) {
+                row.copies.retain(|known| nodes.contains(known));
+                row.note_copy(node, copy.samples);
+                writer.put(Table::Recording, &at, &row);
+                if row.is_message && copy.samples.is_some() {
+                    messages.insert(row.id);
+                }
+            }
+        }
+        self.messages_found(&messages);
+        Reply::Done
+    }
+
+    /// A node has the sound of these messages and greetings, also if it was lost before: somebody may have put back
+    /// the folder of an old machine.
+    fn messages_found(&mut self, found: &BTreeSet<RecordingId>) {
+        if found.is_empty() {
+            return;
+        }
+        let lost = self.state.messages.values().filter(|row| row.is_lost);
+        let back = lost.filter(|row| found.contains(&row.id));
+        let back: Vec<VoicemailKey> = back.map(VoicemailRow::key).collect();
+        for key in back {
+            if let Some(row) = self.state.messages.get_mut(&key) {
+                row.is_lost = false;
+            }
+        }
+    }
+
+    /// There is room again for so many milliseconds of what callers say in flows.
+    pub(crate) fn release_flow_recording_quota(&mut self, ms: u64) {
+        self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_sub(ms);
+    }
+}

@@ -1,0 +1,3 @@
+//! Call recording: the stages of a call.
+
+mod replaying;

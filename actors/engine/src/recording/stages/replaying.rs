@@ -1,0 +1,28 @@
+//! Somebody of the house listens to a recording at a phone, which the exchange has called. Keys skip:
+//! 4 goes back, 6 goes forward, as they lie on the phone.
+
+use strowger_model::call::stage::{RecordingPlayback, Stage};
+use strowger_model::ids::CallId;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::recording::stages::replaying::skipped;
+
+use crate::Engine;
+use crate::call::stages::playback::PlaybackStage;
+
+impl PlaybackStage for RecordingPlayback {
+    fn on_digit(&self, engine: &mut Engine, call: CallId, key: DtmfDigit) {
+        let now = engine.state.meta.now;
+        let at_ms = self.from_ms.saturating_add(now.since(self.since));
+        let Some(from_ms) = skipped(key, at_ms) else {
+            return;
+        };
+        if let Some(call) = engine.state.calls.get_mut(&call) {
+            call.stage = Stage::Replaying(Self {
+                recording: self.recording,
+                from_ms,
+                since: now,
+                skips: self.skips.wrapping_add(1),
+            });
+        }
+    }
+}

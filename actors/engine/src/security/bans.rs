@@ -1,0 +1,279 @@
+//! Bans: sources that guess passwords or search for accounts are held back on every node for a while, and so are
+//! those that somebody names by hand.
+//!
+//! Somebody who tries one password for many accounts is held back like one who tries many for the same account: for
+//! some minutes, passwords are checked there only for extensions that have a phone there. So phones of an office go on,
+//! and new ones can log in after these minutes.
+//!
+//! Invariants: an address behind which a phone is registered, or from which a trunk calls, is never banned
+//! as a whole by itself; addresses of the exchange, of trunks and of fixed devices are not banned by hand either;
+//! bans are few and end by themselves.
+
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::NodeId;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::security::ban::{
+    BanKey, BanLevel, BanReason, BanRow, NewBan, Suspect, banned_network, source_of,
+};
+use strowger_model::site::{Site, TrunkSpec};
+use strowger_state::Wake;
+
+use crate::Engine;
+use crate::call::legs::host_part;
+
+/// The bits that all addresses of a network have in common; `None` for a single source.
+fn prefix_of(network: &IpNet) -> Option<u8> {
+    let whole = if network.addr().is_ipv4() { 32 } else { 64 };
+    Some(network.prefix_len()).filter(|prefix| *prefix < whole)
+}
+
+/// True if two networks have an address in common.
+fn overlap(one: &IpNet, other: &IpNet) -> bool {
+    one.contains(&other.network()) || other.contains(&one.network())
+}
+
+/// The address in a SIP URI; `None` if it names its host.
+fn address_in(uri: &str) -> Option<IpAddr> {
+    let host = host_part(uri);
+    let host = host.strip_prefix("sips:").unwrap_or(host);
+    let host = host.strip_prefix("sip:").unwrap_or(host);
+    let with_port = host.parse::<SocketAddr>().map(|address| address.ip());
+    with_port
+        .or_else(|_| host.trim_matches(['[', ']']).parse())
+        .ok()
+}
+
+/// The trunk of a site that has an address in this network.
+fn trunk_in(site: &Site, network: &IpNet) -> Option<String> {
+    let is_there = |trunk: &TrunkSpec| {
+        let mut sources = trunk.sources.iter();
+        let mut servers = trunk.destinations.iter();
+        sources.any(|own| overlap(own, network))
+            || servers.any(|uri| address_in(&uri.what).is_some_and(|own| network.contains(&own)))
+    };
+    let found = site.trunks.iter().find(|(_, trunk)| is_there(trunk));
+    found.map(|(name, _)| format!("trunk {name}"))
+}
+
+/// The extension or agent of a site that is called at a fixed address in this network.
+fn device_in(site: &Site, network: &IpNet) -> Option<String> {
+    let is_there = |uri: &String| address_in(uri).is_some_and(|own| network.contains(&own));
+    let mut extensions = site.extensions.iter();
+    let extension = extensions.find(|(_, spec)| spec.contact.iter().any(is_there));
+    let mut agents = site.agents.iter();
+    let agent = agents.find(|(_, spec)| spec.contact.iter().chain(&spec.devices).any(is_there));
+    let extension = extension.map(|(number, _)| format!("extension {number}"));
+    extension.or_else(|| agent.map(|(id, _)| format!("agent {id}")))
+}
+
+impl Engine {
+    /// A node has noticed these sources.
+    pub(crate) fn ban_suspects(&mut self, node: NodeId, suspects: Vec<Suspect>) -> Reply {
+        for one in suspects.into_iter().take(limits::SUSPECTS_TOLD) {
+            let source = source_of(one.source);
+            let mut account = one.account.unwrap_or_default();
+            account.truncate(account.floor_char_boundary(limits::BANNED_ACCOUNT_BYTES));
+            let key = (source, account);
+            let before = self.state.bans.get(&key).map(|row| row.hold);
+            // Somebody who was slowed down for a scan is banned for guesses.
+            if let Some((hold, lasts_ms)) = self.hold_for(&key, one.why)
+                && before.is_none_or(|before| before < hold)
+            {
+                if before.is_none() {
+                    self.make_room_for_ban();
+                }
+                let until = self.state.meta.now.plus(lasts_ms);
+                self.ban(BanRow {
+                    source,
+                    account: key.1,
+                    hold,
+                    why: one.why,
+                    count: one.count,
+                    node,
+                    since: self.state.meta.now,
+                    until,
+                    prefix: None,
+                    reason: String::new(),
+                });
+            }
+        }
+        Reply::Done
+    }
+
+    /// Somebody holds an address or a network back by hand.
+    pub(crate) fn add_ban(&mut self, new: NewBan) -> Reply {
+        let network = banned_network(new.network);
+        if let Some(why) = self.may_not_ban(&network) {
+            return Reply::Refused(Rejection::Conflict(why));
+        }
+        let source = source_of(network.addr());
+        let key = (source, String::new());
+        if !self.state.bans.contains_key(&key) {
+            self.make_room_for_ban();
+        }
+        let now = self.state.meta.now;
+        self.ban(BanRow {
+            source,
+            account: key.1,
+            hold: BanLevel::Banned,
+            why: BanReason::ByHand,
+            count: 0,
+            node: new.node,
+            since: now,
+            until: now.plus(new.lasts_ms.min(limits::BAN_BY_HAND_MS)),
+            prefix: prefix_of(&network),
+            reason: new.reason,
+        });
+        Reply::Done
+    }
+
+    /// Why a network cannot be held back by hand; `None` if it can.
+    fn may_not_ban(&self, network: &IpNet) -> Option<String> {
+        let (least, least_v6) = limits::BANNED_PREFIXES;
+        let least = if network.addr().is_ipv4() {
+            least
+        } else {
+            least_v6
+        };
+        if network.prefix_len() < least {
+            let what = format!("{network} is too large: the prefix has {least} bits at least");
+            return Some(what);
+        }
+        let nodes = self.state.nodes.values().map(|row| row.address);
+        let mut own = nodes.chain(self.state.addresses.keys().copied());
+        if let Some(own) = own.find(|own| network.contains(own)) {
+            return Some(format!("{own} is an address of this exchange"));
+        }
+        let mut sites = self.state.sites.values().map(|row| &row.site);
+        let known = sites.find_map(|site| {
+            let trunk = trunk_in(site, network);
+            trunk.or_else(|| device_in(site, network))
+        });
+        if let Some(known) = known {
+            return Some(format!("{known} has an address there"));
+        }
+        // Both would begin with the same address, so one would take the place of the other.
+        let key = (source_of(network.addr()), String::new());
+        let same = self.state.bans.get(&key);
+        let same = same.filter(|row| row.why == BanReason::ByHand);
+        let other = same.filter(|row| row.prefix != prefix_of(network));
+        if let Some(other) = other.map(BanRow::name) {
+            return Some(format!("{other} is held back already: lift that first"));
+        }
+        let is_new = same.is_none() && prefix_of(network).is_some();
+        let networks = self.state.bans.values().filter(|row| row.prefix.is_some());
+        let is_full = is_new && networks.count() >= limits::BANNED_NETWORKS;
+        is_full.then(|| "too many networks are held back: lift one first".to_owned())
+    }
+
+    fn ban(&mut self, row: BanRow) {
+        let why = match row.reason.as_str() {
+            "" => row.why.as_str(),
+            reason => reason,
+        };
+        let fields = [
+            ("account", Value::from(row.account.as_str())),
+            ("hold", row.hold.as_str().into()),
+            ("why", why.into()),
+            ("until", row.until.rfc3339().into()),
+        ];
+        self.event("source.banned", row.name(), fields);
+        let (source, account) = row.key();
+        self.state
+            .set_deadline(row.until, Deadline::Ban(source, account));
+        self.state.bans.insert(row);
+        self.state.batch.wakes.push(Wake::Cluster);
+    }
+
+    /// How far a source is held back, and for how long, ms. `None` if it is not, such as a carrier, which is
+    /// known by its address and needs no password.
+    fn hold_for(&self, (source, account): &BanKey, why: BanReason) -> Option<(BanLevel, u64)> {
+        if !account.is_empty() {
+            return Some((BanLevel::Account, limits::BAN_ACCOUNT_MS));
+        }
+        let sites = self.state.sites.values().map(|row| &row.site);
+        let trunks = sites.flat_map(|site| site.trunks.values());
+        let mut networks = trunks.flat_map(|trunk| &trunk.sources);
+        if networks.any(|one| one.contains(source) || source_of(one.addr()) == *source) {
+            return None;
+        }
+        let rows = self.state.registrations.values();
+        let mut phones = rows.flat_map(|row| &row.bindings);
+        let has_phones = phones.any(|phone| source_of(phone.flow.remote.ip()) == *source);
+        let hold = match (why, has_phones) {
+            (BanReason::ManyAccounts, _) => {
+                return Some((BanLevel::Logins, limits::BAN_ACCOUNT_MS));
+            }
+            (BanReason::Guesses, false) | (BanReason::ByHand, _) => BanLevel::Banned,
+            // A datagram with a forged sender can begin a scan, but not answer a challenge.
+            (BanReason::Guesses, true) | (BanReason::Scan, false) => BanLevel::Slowed,
+            // Many phones that start at once look like one.
+            (BanReason::Scan, true) => return None,
+        };
+        Some((hold, limits::BAN_MS))
+    }
+
+    /// If there are as many bans as there may be, the one that ends first makes room.
+    fn make_room_for_ban(&mut self) {
+        if self.state.bans.len() < limits::BANS {
+            return;
+        }
+        let first = self.state.bans.values().min_by_key(|row| row.until);
+        let first = first.map(|row| (row.key(), row.until));
+        if let Some((key, until)) = first {
+            self.state.bans.remove(&key);
+            self.cancel_deadline(until, Deadline::Ban(key.0, key.1));
+        }
+    }
+
+    /// Somebody lets a source in again.
+    pub(crate) fn lift_ban(&mut self, source: IpAddr) -> Reply {
+        let source = source_of(source);
+        let own = self
+            .state
+            .bans
+            .keys()
+            .filter(|(banned, _)| *banned == source);
+        let own: Vec<BanKey> = own.cloned().collect();
+        if own.is_empty() {
+            let mut around = self.state.bans.values().filter_map(BanRow::network);
+            let around = around.find(|network| network.contains(&source));
+            let around = around.map(|network| format!(" alone; {network} is banned"));
+            let what = format!("ban of {source}{}", around.unwrap_or_default());
+            return Reply::Refused(Rejection::NotFound(what));
+        }
+        for key in own {
+            self.end_ban(&key);
+        }
+        Reply::Done
+    }
+
+    /// The time of a ban is over, unless it was lifted and began anew. A source that has tried many accounts is still
+    /// slowed down for a while: it may have been so before, and must not gain by its guesses.
+    pub(crate) fn ban_due(&mut self, key: &BanKey) {
+        let row = self.state.bans.get(key);
+        let Some(row) = row.filter(|row| row.until <= self.state.meta.now).cloned() else {
+            return;
+        };
+        let until = row.since.plus(limits::BAN_MS);
+        if row.hold == BanLevel::Logins && until > self.state.meta.now {
+            let hold = BanLevel::Slowed;
+            return self.ban(BanRow { hold, until, ..row });
+        }
+        self.end_ban(key);
+    }
+
+    fn end_ban(&mut self, key: &BanKey) {
+        let Some(row) = self.state.bans.remove(key) else {
+            return;
+        };
+        let fields = [("account", Value::from(row.account.as_str()))];
+        self.event("source.unbanned", row.name(), fields);
+        self.state.batch.wakes.push(Wake::Cluster);
+    }
+}

@@ -1,0 +1,20 @@
+//! Records whether a leg's media is encrypted.
+
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::srtp::MediaKind;
+
+use crate::Engine;
+
+impl Engine {
+    /// Notes how the sound of a leg travels.
+    pub(crate) fn set_media_kind(&mut self, id: CallId, leg: LegId, media: MediaKind) {
+        let leg = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg));
+        if let Some(leg) = leg.filter(|leg| leg.is_live()) {
+            leg.media = media;
+        }
+    }
+}

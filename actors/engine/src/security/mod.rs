@@ -1,0 +1,10 @@
+//! Security: the rules that `apply` runs.
+
+mod access;
+mod bans;
+mod call_limits;
+mod encryption;
+mod forged_calls;
+mod guests;
+mod spending;
+mod users;

@@ -1,0 +1,381 @@
+//! Limits of calls outside: how many, how long, at what price, to which numbers and when.
+//!
+//! They hold for the extension that causes a call, for the client company it is made for, and for the trunk
+//! it goes over. Every call over a trunk passes here, however it came about: dialled, forwarded, passed on,
+//! added to a talk, or called back. Only emergency calls do not.
+//!
+//! Invariants: no limit is exceeded by one, since a call is counted and its first minute reserved in the
+//! commit that sends it; each further minute is reserved before it begins, by a deadline of the bill; a bill
+//! ends with its leg, whatever became of the call.
+
+use strowger_model::call::{CallRow, Cause, DesiredLegState, ForwardInfo, LegRole, LegRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, LegId, TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::security::spending::{BillRow, Limit, LimitHit, Payer, SpendingRow};
+use strowger_model::site::{LimitSpec, Site};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+use strowger_state::security::spending::{BillableCall, payers};
+
+use crate::Engine;
+
+/// When the next minute of a talk is looked at, if the present one ends then.
+fn renewal(until: TimeMs) -> TimeMs {
+    let at = until.before(limits::MINUTE_AHEAD_MS);
+    TimeMs(at.0 / limits::MINUTE_GRID_MS * limits::MINUTE_GRID_MS)
+}
+
+impl Engine {
+    /// A call that is to go out to this number beyond the trunks, with those who pay for it.
+    pub(crate) fn billable_call(
+        &self,
+        site: &Site,
+        call: &CallRow,
+        (number, forwarded): (&str, Option<&ForwardInfo>),
+    ) -> BillableCall {
+        let is_callback = call.callback.is_some() && forwarded.is_none();
+        let extension = match forwarded {
+            Some(forwarded) => Some(forwarded.by.clone()),
+            None if is_callback => self.calls_customer_back(call),
+            None => call.from.extension.clone(),
+        };
+        let has_failed = |leg: &&LegRow| {
+            let goes_there = matches!(leg.transport_role(), LegRole::Trunk(_, to) if to == number);
+            let is_over = !leg.is_live() || matches!(leg.want, DesiredLegState::End(_));
+            goes_there && is_over && leg.connected_at().is_none()
+        };
+        let mut before = call.legs.iter().rev().filter(has_failed);
+        let payers = payers(site, extension.as_ref(), call.client.as_ref());
+        BillableCall {
+            is_callback,
+            is_free: call.emergency.is_some(),
+            replaces: before
+                .find_map(|leg| self.state.bills.get(&leg.id))
+                .cloned(),
+            ..BillableCall::new(site, call.id, number, payers)
+        }
+    }
+
+    /// The extension of the agent for whom the customer of a callback is dialled.
+    fn calls_customer_back(&self, call: &CallRow) -> Option<Extension> {
+        let row = self.state.callbacks.get(&call.callback?)?;
+        let agent = (call.tenant.clone(), row.state.agent()?.clone());
+        self.state.agents.get(&agent)?.extension.clone()
+    }
+
+    /// Lets a call out, whichever trunk takes it.
+    ///
+    /// # Errors
+    /// The limit that refuses it. This is noted.
+    pub(crate) fn enforce_spending_limits(&mut self, outgoing: &BillableCall) -> Result<(), Limit> {
+        let Some((payer, limit)) = self.limit_of_payers(outgoing) else {
+            return Ok(());
+        };
+        self.record_limit_hit(payer, outgoing, limit);
+        Err(limit)
+    }
+
+    /// As `State::enforce_spending_limits`, for barred numbers only, and another reading of the number.
+    pub(crate) fn enforce_barring(
+        &mut self,
+        site: &Site,
+        call: &BillableCall,
+        number: &str,
+    ) -> Result<(), Limit> {
+        let outgoing = &BillableCall {
+            is_callback: call.is_callback,
+            is_free: call.is_free,
+            ..BillableCall::new(site, call.call, number, call.payers.clone())
+        };
+        let is_barred = |payer| self.limit_reached(payer, outgoing) == Some(Limit::Numbers);
+        if outgoing.payers.iter().any(is_barred) {
+            return self.enforce_spending_limits(outgoing);
+        }
+        Ok(())
+    }
+
+    /// Notes that a limit of somebody has refused a call.
+    pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
+        let hit = LimitHit {
+            at: self.state.meta.now,
+            call: outgoing.call,
+            to: outgoing.to.clone(),
+            limit,
+            has_ended: false,
+        };
+        self.note_hit((outgoing.tenant.clone(), payer), hit);
+    }
+
+    /// Keeps a call that a limit has refused or ended, and tells programs.
+    fn note_hit(&mut self, key: TenantKey<Payer>, hit: LimitHit) {
+        let outcome = if hit.has_ended { "ended" } else { "refused" };
+        let fields = [
+            ("limit", Value::from(hit.limit.as_str())),
+            ("call", hit.call.to_string().into()),
+            ("to", hit.to.as_str().into()),
+            ("outcome", outcome.into()),
+        ];
+        self.event("limit.reached", &key.1, fields);
+        self.spending_row(&key).record_hit(hit);
+    }
+
+    fn spending_row(&mut self, key: &TenantKey<Payer>) -> &mut SpendingRow {
+        let new = || SpendingRow::new(key.0.clone(), key.1.clone());
+        self.state.spending.get_or_insert_with(key, new)
+    }
+
+    /// Those for whom a call over this trunk has to be counted.
+    fn counted(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Vec<TenantKey<Payer>> {
+        let payers = outgoing.payers.iter().cloned();
+        let payers = payers.chain([Payer::Trunk(trunk.clone())]);
+        let keys = payers.map(|payer| (outgoing.tenant.clone(), payer));
+        let keys = keys.filter(|key| self.limits_of(key).is_some_and(LimitSpec::needs_accounting));
+        keys.collect()
+    }
+
+    /// A leg has begun over a trunk: it counts for all who pay and have limits.
+    pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: BillableCall, trunk: &TrunkName) {
+        if let Some(before) = &outgoing.replaces {
+            self.withdraw_bill(before.leg);
+        }
+        let now = self.state.meta.now;
+        let keys = self.counted(&outgoing, trunk);
+        let site = self.site(&outgoing.tenant);
+        let Some(site) = site.filter(|_| !outgoing.is_free && !keys.is_empty()) else {
+            return;
+        };
+        let at = site.tariff.periods(now);
+        let price = outgoing.price.unwrap_or(0);
+        for key in &keys {
+            let row = self.spending_row(key);
+            row.count_call(now);
+            row.spend(at, 1, price);
+        }
+        self.state.bills.insert(BillRow {
+            leg,
+            call: outgoing.call,
+            tenant: outgoing.tenant,
+            payers: keys.into_iter().map(|(_, payer)| payer).collect(),
+            to: outgoing.to,
+            price,
+            begun_at: now,
+            since: None,
+            minutes: 1,
+            reserved_at: now,
+            is_last: false,
+        });
+    }
+
+    /// The far end of a leg has answered: from now on its minutes run.
+    pub(crate) fn start_billing(&mut self, leg: LegId) {
+        let now = self.state.meta.now;
+        if let Some(bill) = self.state.bills.get_mut(&leg) {
+            bill.since = Some(now);
+            self.watch_minutes(leg);
+        }
+    }
+
+    /// Makes sure that the further minutes of a talk are reserved if somebody who pays has limited minutes.
+    fn watch_minutes(&mut self, leg: LegId) {
+        let bill = self.state.bills.get(&leg).filter(|bill| !bill.is_last);
+        let Some((bill, until)) = bill.and_then(|bill| Some((bill, bill.paid_until()?))) else {
+            return;
+        };
+        if self.has_minutes(bill) {
+            self.state
+                .set_deadline(renewal(until), Deadline::Minute(leg));
+        }
+    }
+
+    /// True if somebody who pays has limited minutes.
+    fn has_minutes(&self, bill: &BillRow) -> bool {
+        let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::limits_duration);
+        bill.payer_keys().any(has_minutes)
+    }
+
+    /// A leg has ended: minutes that were reserved and not begun are given back.
+    pub(crate) fn close_bill(&mut self, leg: LegId, ended_at: TimeMs) {
+        let Some(bill) = self.state.bills.remove(&leg) else {
+            return;
+        };
+        let site = self.site(&bill.tenant);
+        let periods = |at| site.map(|site| site.tariff.periods(at)).unwrap_or_default();
+        let (reserved, now) = (periods(bill.reserved_at), periods(self.state.meta.now));
+        let begun = bill.minutes_by(ended_at);
+        for key in bill.payer_keys() {
+            let row = self.spending_row(&key);
+            row.calls = row.calls.saturating_sub(1);
+            row.refund(reserved, bill.minutes.saturating_sub(begun), bill.price);
+            // Where only calls are limited, nobody has reserved further minutes.
+            row.spend(now, begun.saturating_sub(bill.minutes), bill.price);
+        }
+    }
+
+    /// An attempt was lost with its node. The far end may have answered it, and then charges for it. So it
+    /// counts as a call with one minute, and the next attempt has to fit the limits as a further call.
+    pub(crate) fn close_lost_bill(&mut self, leg: LegId) {
+        let now = self.state.meta.now;
+        if let Some(bill) = self.state.bills.get_mut(&leg) {
+            bill.since = Some(now);
+        }
+        self.close_bill(leg, now);
+    }
+
+    /// The call of this leg is tried anew over another way, and counts there.
+    fn withdraw_bill(&mut self, leg: LegId) {
+        let Some(bill) = self.state.bills.get(&leg).cloned() else {
+            return;
+        };
+        for key in bill.payer_keys() {
+            self.spending_row(&key).uncount_call(bill.begun_at);
+        }
+        self.close_bill(leg, self.state.meta.now);
+    }
+
+    /// A talk needs a further minute, or its last one is about to end.
+    pub(crate) fn minute_due(&mut self, leg: LegId) {
+        let now = self.state.meta.now;
+        let Some(bill) = self.state.bills.get(&leg).cloned() else {
+            return;
+        };
+        let Some(until) = bill.paid_until() else {
+            return;
+        };
+        if bill.is_last {
+            return self.last_minute_due(&bill, until);
+        }
+        if renewal(until) > now {
+            return self
+                .state
+                .set_deadline(renewal(until), Deadline::Minute(leg));
+        }
+        let price = bill.price;
+        let refused = bill.payer_keys().find_map(|key| {
+            let limit = self.minute_refused(&key, Some(price))?;
+            Some((key, limit))
+        });
+        if let Some((key, limit)) = refused {
+            return self.begin_last_minute(&bill, key, limit);
+        }
+        let site = self.site(&bill.tenant);
+        let at = site.map(|site| site.tariff.periods(now));
+        // Several if nobody could look in time, such as without a majority.
+        let soon = now.plus(limits::MINUTE_AHEAD_MS);
+        let more = bill.minutes_by(soon).saturating_sub(bill.minutes).max(1);
+        for key in bill.payer_keys() {
+            let row = self.spending_row(&key);
+            row.spend(at.unwrap_or_default(), more, price);
+        }
+        if let Some(bill) = self.state.bills.get_mut(&leg) {
+            bill.minutes = bill.minutes.saturating_add(more);
+            bill.reserved_at = now;
+        }
+        self.watch_minutes(leg);
+    }
+
+    /// The talk gets no further minute: its parties are told by a tone.
+    fn begin_last_minute(&mut self, bill: &BillRow, key: TenantKey<Payer>, limit: Limit) {
+        let now = self.state.meta.now;
+        if let Some(bill) = self.state.bills.get_mut(&bill.leg) {
+            bill.is_last = true;
+        }
+        let call = self.call_billed(bill);
+        let hit = LimitHit {
+            at: now,
+            call: call.unwrap_or(bill.call),
+            to: bill.to.clone(),
+            limit,
+            has_ended: true,
+        };
+        self.note_hit(key, hit);
+        if let Some(id) = call
+            && let Some(row) = self.state.calls.get_mut(&id)
+        {
+            row.last_minute = Some(bill.leg);
+        }
+        self.state.set_deadline(
+            now.plus(limits::LAST_MINUTE_TONE_MS),
+            Deadline::Minute(bill.leg),
+        );
+    }
+
+    /// The tone is over, or the last minute itself.
+    fn last_minute_due(&mut self, bill: &BillRow, until: TimeMs) {
+        let ends_at = until.before(limits::LAST_MINUTE_CUT_MS);
+        let Some(call) = self.call_billed(bill) else {
+            return;
+        };
+        self.end_last_minute_tone(call, bill.leg);
+        if ends_at > self.state.meta.now {
+            return self.state.set_deadline(ends_at, Deadline::Minute(bill.leg));
+        }
+        let fields = [("leg", Value::from(bill.leg.to_string()))];
+        self.event("call.limited", call, fields);
+        self.mark_ending(call, bill.leg, Cause::SPENT);
+    }
+
+    /// The parties of a call hear each other again.
+    pub(crate) fn end_last_minute_tone(&mut self, id: CallId, leg: LegId) {
+        let call = self.state.calls.get(&id);
+        if call.is_some_and(|call| call.last_minute == Some(leg))
+            && let Some(call) = self.state.calls.get_mut(&id)
+        {
+            call.last_minute = None;
+        }
+    }
+
+    /// A site was put in force. Its limits hold for calls under way too, from now on.
+    pub(crate) fn reconcile_spending(&mut self, site: &Site) {
+        let rows = self.state.spending.iter();
+        let gone = rows.filter(|(key, row)| {
+            key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none()
+        });
+        let gone: Vec<TenantKey<Payer>> = gone.map(|(key, _)| key.clone()).collect();
+        for key in gone {
+            self.state.spending.remove(&key);
+        }
+        let calls = self.state.calls.values().filter(|call| {
+            call.tenant == site.tenant && !call.is_over() && call.emergency.is_none()
+        });
+        let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
+        // A leg without a target has called us.
+        let legs = legs.filter(|(_, leg)| {
+            leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_))
+        });
+        let outward = legs.filter_map(|(call, leg)| {
+            let LegRole::Trunk(trunk, number) = leg.transport_role() else {
+                return None;
+            };
+            let extension = State::payer(call, leg).map(|(_, extension)| extension);
+            let payers = payers(site, extension.as_ref(), call.client.as_ref());
+            let outgoing = BillableCall::new(site, call.id, number, payers);
+            Some((
+                leg.id,
+                leg.connected_at().is_some(),
+                outgoing,
+                trunk.clone(),
+            ))
+        });
+        let outward: Vec<_> = outward.collect();
+        for (leg, is_up, outgoing, trunk) in outward {
+            if let Some(bill) = self.state.bills.get(&leg) {
+                let mut keys = self.counted(&outgoing, &trunk).into_iter();
+                let is_whole = keys.all(|(_, payer)| bill.payers.contains(&payer));
+                let until = bill.paid_until().filter(|_| self.has_minutes(bill));
+                if is_whole && until.is_none_or(|until| until > self.state.meta.now) {
+                    self.watch_minutes(leg);
+                    continue;
+                }
+                // It was counted for others only, or nobody has reserved its minutes so far.
+                self.withdraw_bill(leg);
+                self.end_last_minute_tone(outgoing.call, leg);
+            }
+            self.open_bill(leg, outgoing, &trunk);
+            if is_up {
+                self.start_billing(leg);
+            }
+        }
+    }
+}

@@ -1,0 +1,483 @@
+//! Counting: each fact once, in the live tally of its subject and in that of the quarter
+//! of an hour in which it happened. Outcomes of calls, which may still change, are counted in quarters only.
+//!
+//! Invariant: the sum of all quarters of a subject is its live tally, apart from the demo's synthetic history.
+
+use strowger_model::acd::agent::{AgentState, MISSED};
+use strowger_model::acd::agent_span::AgentSpanRow;
+use strowger_model::acd::estimator::WaitEstimator;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::call::{CallRow, Disposition};
+use strowger_model::ids::{AgentId, CallId, QueueName, TenantId, TenantKey, mint};
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::transfer::Talk;
+use strowger_model::statistics::counted::{CountedFact, CountedOutcome};
+use strowger_model::statistics::shares::QueueOwners;
+use strowger_model::statistics::tally::{Fact, StatsCounters, StatsRow, Subject, quarter_of};
+use strowger_model::time::TimeMs;
+use strowger_state::statistics::count::{spans, staffed};
+
+use crate::Engine;
+
+impl Engine {
+    /// Counts a fact of `subject` that happened at `at`.
+    pub(crate) fn count(&mut self, subject: TenantKey<Subject>, at: TimeMs, fact: Fact) {
+        if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
+            self.count(share, at, fact);
+        }
+        self.figure_row(&subject).tally.record(fact);
+        self.count_in_interval(subject, at, fact);
+    }
+
+    /// The owners of a queue that was moved or removed.
+    pub(crate) fn owners_of_queue(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+    ) -> Option<&QueueOwners> {
+        self.state
+            .sites
+            .get(tenant)?
+            .tenures
+            .queue_owners
+            .get(queue)
+    }
+
+    /// The second subject in which a queue's facts count, unless `select` picks the first owner's share.
+    fn stored_share(
+        &self,
+        (tenant, subject): &TenantKey<Subject>,
+        select: impl FnOnce(&QueueOwners) -> usize,
+    ) -> Option<TenantKey<Subject>> {
+        let share = select(self.owners_of_queue(tenant, subject.counted_queue()?)?);
+        (share > 0).then(|| (tenant.clone(), subject.share_subject(share)))
+    }
+
+    /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
+    pub(crate) fn count_in_interval(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        fact: Fact,
+    ) {
+        let quarter = self
+            .state
+            .intervals
+            .tallies
+            .entry((subject, quarter_of(at)));
+        quarter.or_default().record(fact);
+    }
+
+    /// Applies a change to the live tally and to that of the current quarter.
+    pub(crate) fn count_with(
+        &mut self,
+        subject: TenantKey<Subject>,
+        change: impl Fn(&mut StatsCounters),
+    ) {
+        let share = self.stored_share(&subject, QueueOwners::current_share);
+        for subject in share.into_iter().chain([subject]) {
+            change(&mut self.figure_row(&subject).tally);
+            change(
+                self.state
+                    .intervals
+                    .tallies
+                    .entry((subject, quarter_of(self.state.meta.now)))
+                    .or_default(),
+            );
+        }
+    }
+
+    /// Undoes a change in the live tally and in the quarter of `at`.
+    pub(crate) fn retract_count(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        change: impl Fn(&mut StatsCounters),
+    ) {
+        let mut counted = StatsCounters::default();
+        change(&mut counted);
+        if let Some(row) = self.state.figures.get_mut(&subject) {
+            row.tally.subtract(&counted);
+            row.retracted.get_or_insert_default().add(&counted);
+        }
+        let quarter = self
+            .state
+            .intervals
+            .retracted
+            .entry((subject, quarter_of(at)));
+        quarter.or_default().add(&counted);
+    }
+
+    /// A subject, after the current client's share of it.
+    pub(crate) fn with_current_share(&self, subject: TenantKey<Subject>) -> Vec<Subject> {
+        let share = self.stored_share(&subject, QueueOwners::current_share);
+        share
+            .into_iter()
+            .chain([subject])
+            .map(|key| key.1)
+            .collect()
+    }
+
+    /// Changes the count of an outcome in the quarter of `at`.
+    pub(crate) fn count_outcome_at(
+        &mut self,
+        subject: TenantKey<Subject>,
+        at: TimeMs,
+        name: &str,
+        change: i64,
+    ) {
+        let changes = self
+            .state
+            .intervals
+            .outcomes
+            .entry((subject, quarter_of(at)))
+            .or_default();
+        *changes.entry(name.to_owned()).or_default() += change;
+    }
+
+    /// The live figures of a subject, to be changed.
+    pub(crate) fn figure_row(&mut self, subject: &TenantKey<Subject>) -> &mut StatsRow {
+        let new = || StatsRow::new(subject.0.clone(), subject.1.clone());
+        self.state.figures.get_or_insert_with(subject, new)
+    }
+
+    /// How fast a queue moves, to be changed.
+    fn estimator_row(&mut self, queue: &TenantKey<Subject>) -> &mut WaitEstimator {
+        self.figure_row(queue).pace.get_or_insert_default()
+    }
+
+    /// Counts a fact of a queue that happens now.
+    pub(crate) fn count_queue(&mut self, tenant: &TenantId, queue: &QueueName, fact: Fact) {
+        let subject = (tenant.clone(), Subject::Queue(queue.clone()));
+        self.estimator_row(&subject).record(fact);
+        self.count(subject, self.state.meta.now, fact);
+    }
+
+    /// Counts a fact of an agent that happens now.
+    pub(crate) fn count_agent(&mut self, agent: &TenantKey<AgentId>, fact: Fact) {
+        let subject = (agent.0.clone(), Subject::Agent(agent.1.clone()));
+        self.count(subject, self.state.meta.now, fact);
+    }
+
+    /// Counts the outcomes of a call that is over, in the quarter in which the call ended. `before` are those
+    /// that were counted for it so far.
+    pub(crate) fn count_outcome(&mut self, cdr: &CdrRow, before: &[CountedOutcome]) {
+        let now = cdr.counted_outcomes();
+        if now == before {
+            return;
+        }
+        let before = before.iter().map(|one| (one, -1));
+        for (outcome, change) in before.chain(now.iter().map(|one| (one, 1))) {
+            for subject in outcome.subjects() {
+                let subject = (cdr.tenant.clone(), subject);
+                if !self.state.figures.contains_key(&subject) {
+                    // Lists find the subjects by these rows.
+                    self.figure_row(&subject);
+                }
+                let share = self.stored_share(&subject, |owners| {
+                    owners.share_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref())
+                });
+                for subject in share.into_iter().chain([subject]) {
+                    let quarter = (subject, quarter_of(cdr.ended_at));
+                    let changes = self.state.intervals.outcomes.entry(quarter).or_default();
+                    *changes.entry(outcome.name.clone()).or_default() += change;
+                }
+            }
+        }
+    }
+
+    /// Counts how a caller left the queue after `wait_ms`. Returns the fact, to be counted also for
+    /// the agent who answered, if one did.
+    pub(crate) fn count_departure(
+        &mut self,
+        key: &TenantKey<QueueName>,
+        wait_ms: u64,
+        how: Disposition,
+    ) -> Fact {
+        let spec = self.site(&key.0).and_then(|site| site.queues.get(&key.1));
+        let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
+        let short_ms = spec.map_or(limits::SHORT_ABANDON_MS, |spec| spec.short_abandon_ms);
+        let in_target = wait_ms <= target_ms;
+        let fact = match how {
+            Disposition::Answered => Fact::Answered { wait_ms, in_target },
+            Disposition::Overflowed => Fact::Overflowed,
+            Disposition::CallbackTaken => Fact::CallbackTaken,
+            Disposition::NodeLost => Fact::NodeLost,
+            Disposition::Abandoned
+            | Disposition::Busy
+            | Disposition::NoAnswer
+            | Disposition::Rejected
+            | Disposition::SelfService
+            | Disposition::Failed => Fact::Abandoned {
+                in_target,
+                short: wait_ms < short_ms,
+            },
+        };
+        if matches!(fact, Fact::Abandoned { .. } | Fact::Overflowed) {
+            let subject = (key.0.clone(), Subject::Queue(key.1.clone()));
+            self.estimator_row(&subject).record_abandon(wait_ms);
+        }
+        self.count_queue(&key.0, &key.1, fact);
+        fact
+    }
+
+    /// Counts the talk of a call of a queue that is over, or that of an agent who took its caller over from a
+    /// colleague. Returns the fact, to be noted on the call.
+    #[must_use]
+    pub(crate) fn count_talk(&mut self, call: &CallRow, talk_ms: u64) -> Option<CountedFact> {
+        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
+        if call.answered_at.is_none() || queue.is_none() && call.agent.is_none() {
+            return None;
+        }
+        let hold_ms = call.held_ms.min(talk_ms);
+        let fact = Fact::Talked {
+            talk_ms: talk_ms - hold_ms,
+            hold_ms,
+        };
+        if let Some(queue) = &queue {
+            self.count_queue(&call.tenant, queue, fact);
+        }
+        if let Some(agent) = &call.agent {
+            self.count_agent(&(call.tenant.clone(), agent.clone()), fact);
+        }
+        Some(CountedFact {
+            at: self.state.meta.now,
+            queue,
+            agent: call.agent.clone(),
+            fact,
+        })
+    }
+
+    /// Counts that the agent of this talk has passed its caller on, and notes it on this call. Does
+    /// nothing for a talk without an agent.
+    pub(crate) fn count_transfer(&mut self, id: CallId, tenant: &TenantId, talk: &Talk) {
+        let Some(agent) = &talk.agent else {
+            return;
+        };
+        self.count_agent(&(tenant.clone(), agent.clone()), Fact::Transferred);
+        if let Some(queue) = &talk.queue {
+            self.count_queue(tenant, queue, Fact::Transferred);
+        }
+        self.attach_fact(id, talk.queue.as_ref(), Some(agent), Fact::Transferred);
+    }
+
+    /// Counts an agent's time up to now, as spent in the state shown so far. To be called
+    /// before that state, or the queue served, changes.
+    pub(crate) fn count_agent_time(&mut self, key: &TenantKey<AgentId>) {
+        let now = self.state.meta.now;
+        if let Some(agent) = self.state.agents.get_mut(key) {
+            let from = std::mem::replace(&mut agent.counted_to, now);
+            self.count_span(key, from, now);
+        }
+    }
+
+    /// Does not count wrap-up for a time in which the exchange stood still. `before` is the time of the last entry.
+    ///
+    /// While nothing happens the log has no entries either, so only a deadline that no tick has followed shows a
+    /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
+    pub(crate) fn exclude_downtime(&mut self, before: TimeMs) {
+        let now = self.state.meta.now;
+        let stopped = self
+            .state
+            .deadlines
+            .first()
+            .map(|(due, _)| before.max(*due));
+        let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
+            return;
+        };
+        let agents = self.state.agents.iter();
+        let wrapping = agents.filter(|(_, agent)| agent.shown == AgentState::WrapUp);
+        let wrapping: Vec<TenantKey<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
+        for key in wrapping {
+            if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+                let from = agent.counted_to;
+                agent.exclude_interval(stopped, now);
+                self.count_span(&key, from, stopped);
+            }
+        }
+    }
+
+    /// Counts the time from `from` to `to` as spent in the state that an agent is shown in.
+    fn count_span(&mut self, key: &TenantKey<AgentId>, from: TimeMs, to: TimeMs) {
+        let Some(agent) = self.state.agents.get(key) else {
+            return;
+        };
+        let (shown, productive) = (agent.shown, agent.productive);
+        let queue = agent.serving.clone();
+        let pause = agent.counted_pause.clone();
+        let ms = to.since(from);
+        if ms == 0 || shown == AgentState::SignedOut {
+            return;
+        }
+        let whole = match shown {
+            AgentState::Offered => Some(Fact::Rang(ms)),
+            // Manual wrap-up between calls is not handle time.
+            AgentState::WrapUp
+                if queue.is_none() && agent.workplace.last.is_none() && self.has_level(3) =>
+            {
+                None
+            }
+            // Only campaign calls have wrap-up without a queue.
+            AgentState::WrapUp if queue.is_none() && self.has_level(2) => {
+                Some(Fact::OutboundWrapped(ms))
+            }
+            AgentState::WrapUp => Some(Fact::Wrapped(ms)),
+            _ => None,
+        };
+        if self.has_level(3) && !self.state.batch.is_dry_run {
+            let position = u16::try_from(self.state.batch.agent_spans.len()).unwrap_or(u16::MAX);
+            self.state.batch.agent_spans.push(AgentSpanRow {
+                id: mint(self.state.meta.index, position),
+                tenant: key.0.clone(),
+                agent: key.1.clone(),
+                state: shown,
+                from,
+                to,
+                reason: pause.clone(),
+                is_productive: productive,
+                queue: queue.clone().filter(|_| whole.is_some()),
+            });
+        }
+        if let Some(fact) = whole {
+            self.note_wrap_up(key, queue.as_ref(), fact);
+            self.count_agent(key, fact);
+            if let Some(queue) = queue {
+                self.count_queue(&key.0, &queue, fact);
+            }
+        }
+        let subject = (key.0.clone(), Subject::Agent(key.1.clone()));
+        for (at, ms) in spans(from, to) {
+            self.count(subject.clone(), at, staffed(shown, productive, ms));
+            if let Some(reason) = &pause {
+                self.figure_row(&subject).tally.record_pause(reason, ms);
+                let quarter = self.state.intervals.tallies.entry((subject.clone(), at));
+                quarter.or_default().record_pause(reason, ms);
+            }
+        }
+    }
+
+    /// The name under which a pause is counted. Without a list in the site, reasons are free text, so
+    /// their number is limited.
+    pub(crate) fn pause_category(
+        &self,
+        agent: &TenantKey<AgentId>,
+        reason: &str,
+    ) -> Option<String> {
+        let site = self.site(&agent.0).filter(|_| self.has_level(2))?;
+        let row = self
+            .state
+            .figures
+            .get(&(agent.0.clone(), Subject::Agent(agent.1.clone())));
+        let known = row.map(|row| &row.tally.pauses);
+        let fits = known.is_none_or(|known| {
+            known.contains_key(reason) || known.len() < limits::PAUSE_REASONS_COUNTED
+        });
+        let name = match reason {
+            _ if site.pause(reason).is_some() => reason,
+            _ if reason.starts_with(MISSED) => MISSED.trim_end(),
+            _ if fits => reason,
+            _ => "other",
+        };
+        Some(name.to_owned())
+    }
+
+    /// Counts a fact for the client of a call, unless a queue has counted it.
+    pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &CountedFact) {
+        let is_outside_queues = matches!(
+            counted.fact,
+            Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. }
+        );
+        if let Some(client) = cdr.client.clone().filter(|_| is_outside_queues) {
+            self.count(
+                (cdr.tenant.clone(), Subject::Client(client)),
+                counted.at,
+                counted.fact,
+            );
+        }
+    }
+
+    /// An agent answered: counts by how much the estimated wait was wrong.
+    pub(crate) fn count_wait_estimate_error(&mut self, id: CallId) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let now = call.answered_at.unwrap_or(self.state.meta.now);
+        let Some(visit) = &call.visit else { return };
+        let Some(expected_ms) = visit.expected_ms else {
+            return;
+        };
+        let waited_ms = now.since(visit.entered_at);
+        let (tenant, queue) = (call.tenant.clone(), visit.queue.clone());
+        let off_ms = waited_ms.abs_diff(expected_ms);
+        self.count_queue(&tenant, &queue, Fact::Expected { waited_ms, off_ms });
+    }
+
+    /// Notes a fact on its call, counted for this queue and this agent.
+    pub(crate) fn attach_fact(
+        &mut self,
+        id: CallId,
+        queue: Option<&QueueName>,
+        agent: Option<&AgentId>,
+        fact: Fact,
+    ) {
+        let at = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut_quietly(&id) else {
+            return;
+        };
+        if call.counted.len() < limits::COUNTED_PER_CALL {
+            call.counted.push(CountedFact {
+                at,
+                queue: queue.cloned(),
+                agent: agent.cloned(),
+                fact,
+            });
+        }
+    }
+
+    /// Notes time that an agent has spent in wrap-up on the call that is wrapped up. Does nothing for other
+    /// facts.
+    fn note_wrap_up(&mut self, key: &TenantKey<AgentId>, queue: Option<&QueueName>, fact: Fact) {
+        let agent = self.state.agents.get(key);
+        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
+        let Some(call) = last.map(|last| last.call) else {
+            return;
+        };
+        // The caller may have been passed on, and talk with somebody else.
+        let is_live = self.state.calls.get(&call).is_some_and(|row| !row.recorded);
+        if is_live {
+            return self.attach_fact(call, queue, Some(&key.1), fact);
+        }
+        let wrapped = CountedFact {
+            at: self.state.meta.now,
+            queue: queue.cloned(),
+            agent: Some(key.1.clone()),
+            fact,
+        };
+        self.state.batch.wrapped.push((call, wrapped));
+    }
+
+    /// Counts what the caller of a call that is over has said about the talk. Returns the fact, to be
+    /// noted on the call.
+    #[must_use]
+    pub(crate) fn count_survey(&mut self, call: &CallRow) -> Option<CountedFact> {
+        let survey = call.survey.as_ref()?;
+        let (score, satisfied) = survey.score().zip(survey.is_satisfied())?;
+        let fact = Fact::Surveyed { satisfied };
+        self.count_queue(&call.tenant, &survey.queue, fact);
+        self.count_agent(&(call.tenant.clone(), survey.agent.clone()), fact);
+        let fields = [
+            ("queue", Value::from(survey.queue.as_str())),
+            ("agent", survey.agent.as_str().into()),
+            ("score", u64::from(score).into()),
+        ];
+        self.event("call.surveyed", call.id, fields);
+        Some(CountedFact {
+            at: self.state.meta.now,
+            queue: Some(survey.queue.clone()),
+            agent: Some(survey.agent.clone()),
+            fact,
+        })
+    }
+}

@@ -1,0 +1,6 @@
+//! Statistics: the rules that `apply` runs.
+
+mod attribution;
+mod count;
+mod counted;
+mod statements;

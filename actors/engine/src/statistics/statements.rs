@@ -1,0 +1,93 @@
+//! The parts of a record that only statements of client companies need: whether the caller came after hours,
+//! how long wrap-up took, and for which company a call outside was made. And statements as they were sent.
+//!
+//! Invariant: the wrap-ups noted on calls and in their records add up to the wrap-up in the figures.
+
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::command::{Rejection, Reply};
+use strowger_model::limits;
+use strowger_model::outbound::response::SurveyStatus;
+use strowger_model::outbound::task::read_task;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::site::Site;
+use strowger_model::statistics::campaign_call::CampaignCall;
+use strowger_model::statistics::statement::StatementRow;
+
+use crate::Engine;
+
+impl Engine {
+    /// True if a caller comes to a number whose hours are closed. Emergency calls and codes do not count.
+    pub(crate) fn is_after_hours(&self, site: &Site, to: &str, destination: &Destination) -> bool {
+        let is_led = !matches!(
+            destination,
+            Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..)
+        );
+        let number = site.numbers.get(to).filter(|_| is_led);
+        let hours = number.and_then(|number| number.hours.as_ref());
+        hours.is_some_and(|(hours, _)| !self.is_open(&site.tenant, hours))
+    }
+
+    /// Marks the new CDR of a campaign call for billing, once its task has the call's answers.
+    pub(crate) fn classify_campaign_call(
+        &mut self,
+        rows: &mut dyn Rows,
+        cdr: &CdrRow,
+    ) -> Option<()> {
+        let own = cdr.task.as_ref().filter(|_| self.has_level(3))?;
+        let content = self
+            .site(&cdr.tenant)?
+            .campaign(&own.campaign)
+            .map(|spec| &spec.content);
+        let last_question = content.and_then(|content| content.questions.last());
+        let call = CampaignCall {
+            result: cdr.dial_result()?,
+            is_agentless: content.is_some_and(|content| content.is_agentless()),
+            completes_survey: last_question.is_some_and(|name| cdr.data.contains_key(name))
+                && read_task(rows, &cdr.tenant, own.id)
+                    .is_some_and(|task| task.response.survey == Some(SurveyStatus::Complete)),
+        };
+        self.state
+            .batch
+            .cdrs
+            .iter_mut()
+            .rfind(|new| new.id == cdr.id)?
+            .campaign_call = Some(call);
+        Some(())
+    }
+
+    /// Adds to the records of calls that are over the wrap-ups that have ended with this command.
+    pub(crate) fn complete_wrap_ups(&mut self, rows: &mut dyn Rows) {
+        for (id, wrapped) in std::mem::take(&mut self.state.batch.wrapped) {
+            let mut new = self.state.batch.cdrs.iter_mut();
+            if let Some(cdr) = new.find(|cdr| cdr.call == id) {
+                cdr.counted.push(wrapped.clone());
+                let cdr = cdr.clone();
+                self.count_for_client(&cdr, &wrapped);
+                continue;
+            }
+            let record = read_cdr(rows, id);
+            let has_room = |cdr: &CdrRow| cdr.counted.len() < limits::COUNTED_PER_CALL;
+            let Some(mut cdr) = record.filter(has_room) else {
+                continue;
+            };
+            self.count_for_client(&cdr, &wrapped);
+            cdr.counted.push(wrapped);
+            let key = cdr.id.0.to_be_bytes();
+            self.writer(rows).put(Table::Cdr, &key, &cdr);
+        }
+    }
+
+    /// Keeps a statement as its client company gets it. The first one of a month stays: a node that goes on
+    /// after a death sends the same.
+    pub(crate) fn store_statement(&mut self, rows: &mut dyn Rows, row: &StatementRow) -> Reply {
+        if self.site(&row.tenant).is_none() {
+            return Reply::Refused(Rejection::NotFound(format!("tenant {}", row.tenant)));
+        }
+        let key = row.key();
+        if rows.get(Table::Statement, &key).is_none() {
+            self.writer(rows).put(Table::Statement, &key, row);
+        }
+        Reply::Done
+    }
+}

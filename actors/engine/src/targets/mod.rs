@@ -1,0 +1,4 @@
+//! Targets and canaries: the rules that `apply` runs.
+
+mod canary;
+mod checks;

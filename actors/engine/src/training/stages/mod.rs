@@ -1,0 +1,3 @@
+//! The call stage of training calls.
+
+mod script;

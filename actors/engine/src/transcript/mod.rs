@@ -1,0 +1,3 @@
+//! Transcripts: the rules that `apply` runs.
+
+mod jobs;

@@ -1,0 +1,514 @@
+//! Trunks: which one a call goes out over, and the channels that calls hold on them, in both
+//! directions. Channels are seized and given back by commit.
+//!
+//! A leg holds a channel from the commit that makes it to the commit of its end; a leg
+//! of a call that was lost with its node holds it until its far end has answered our
+//! BYE or CANCEL, or for `limits::ORPHANED_LEG_MS`. Every attempt of a failover holds a
+//! channel of its own, so that the far end never counts more than we do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use strowger_model::call::{
+    CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
+};
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, Extension, LegId, TenantKey, TrunkName};
+use strowger_model::number::E164;
+use strowger_model::operations::event::Value;
+use strowger_model::pbx::dial_plan::{hairpin_trunk, outbound_route_for};
+use strowger_model::security::spending::{Limit, Payer};
+use strowger_model::site::{RouteSpec, Site, uri_at};
+use strowger_model::trunk::dial::ExternalDial;
+use strowger_model::trunk::{TrunkRow, is_carrier_rejection, is_failover_status, weighted_order};
+use strowger_state::State;
+
+use crate::Engine;
+
+/// Why no further way out was taken.
+pub(crate) enum DialOutError {
+    /// Every trunk that could take the call is full, too busy, or has an open breaker.
+    Full,
+    /// Every destination has been tried, or there is none.
+    Tried,
+    /// A limit refuses the call.
+    Limited(Limit),
+}
+
+impl Engine {
+    /// Rows for the trunks of a site; counters of known ones stay.
+    pub(crate) fn reconcile_trunks(&mut self, site: &Site) {
+        for name in site.trunks.keys() {
+            let key = (site.tenant.clone(), name.clone());
+            if !self.state.trunks.contains_key(&key) {
+                self.state.trunks.insert(TrunkRow::new(key.0, key.1));
+            }
+        }
+        self.reconcile_destinations(site);
+    }
+
+    /// True if this call has trunks to `to`, and each is down, disabled or full.
+    pub(crate) fn is_route_unavailable(&self, id: CallId, to: &str) -> bool {
+        let call = self.state.calls.get(&id);
+        let Some((call, site)) = call.and_then(|call| Some((call, self.site(&call.tenant)?)))
+        else {
+            return false;
+        };
+        let Some(route) = site.route_for(routed_extension(call, None), to) else {
+            return false;
+        };
+        let is_available = |name: &TrunkName| {
+            let trunk = (call.tenant.clone(), name.clone());
+            let mut hosts = site
+                .trunks
+                .get(name)
+                .into_iter()
+                .flat_map(|spec| &spec.destinations);
+            self.state.trunks.get(&trunk).is_none_or(|row| !row.is_off)
+                && self.has_trunk_capacity(site, &trunk)
+                && hosts.any(|host| !self.is_destination_avoided(site, &trunk, &host.what))
+        };
+        let trunks = usable_trunks(site, route, call, to);
+        !trunks.is_empty() && !trunks.into_iter().any(is_available)
+    }
+
+    pub(crate) fn seize_channel(&mut self, site: &Site, trunk: &TenantKey<TrunkName>, leg: LegId) {
+        let now = self.state.meta.now;
+        let held = self.state.channels.entry(trunk.clone()).or_default();
+        if !held.insert(leg) {
+            return;
+        }
+        let in_use = u32::try_from(held.len()).unwrap_or(u32::MAX);
+        let cps = site.trunks.get(&trunk.1).map_or(0, |spec| spec.cps);
+        let row = self.trunk_row_mut(trunk);
+        row.record_call_start(cps, now);
+        if in_use > row.peak {
+            row.peak = in_use;
+            row.peak_at = Some(now);
+        }
+    }
+
+    pub(crate) fn count_trunk_rejection(&mut self, trunk: &TenantKey<TrunkName>) {
+        if let Some(row) = self.state.trunks.get_mut(trunk) {
+            row.refused += 1;
+        }
+    }
+
+    /// Gives a channel back, unless an orphaned leg still holds it.
+    pub(crate) fn free_channel(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId) {
+        if self.state.orphaned_legs.contains_key(&leg) {
+            return;
+        }
+        let Some(held) = self.state.channels.get_mut(trunk) else {
+            return;
+        };
+        held.remove(&leg);
+        if held.is_empty() {
+            self.state.channels.remove(trunk);
+        }
+    }
+
+    /// Gives back the channel of a leg that ended with `cause`.
+    pub(crate) fn release_leg_channel(
+        &mut self,
+        trunk: &TenantKey<TrunkName>,
+        (call, leg): (CallId, LegId),
+        cause: Cause,
+    ) {
+        self.free_channel(trunk, leg);
+        // The far end did not answer our BYE, CANCEL or INVITE.
+        if cause == Cause::SILENCE {
+            self.warn_unconfirmed_release(trunk, leg, call);
+        }
+    }
+
+    /// Reports a channel that is given back although the far end has not said that it is free
+    /// there.
+    pub(crate) fn warn_unconfirmed_release(
+        &mut self,
+        trunk: &TenantKey<TrunkName>,
+        leg: LegId,
+        call: CallId,
+    ) {
+        if let Some(row) = self.state.trunks.get_mut(trunk) {
+            row.doubtful += 1;
+        }
+        let fields = [
+            ("leg", Value::from(leg.to_string())),
+            ("call", call.to_string().into()),
+        ];
+        self.event("trunk.doubtful", &trunk.1, fields);
+    }
+
+    /// Reports the channels of a call whose owner never said that its legs have ended.
+    pub(crate) fn warn_unreleased_channels(&mut self, id: CallId) {
+        let Some(call) = self.state.calls.get(&id) else {
+            return;
+        };
+        let live = call.legs.iter().filter(|leg| leg.is_live());
+        let held: Vec<_> = live
+            .filter_map(|leg| Some((State::trunk_of(call, leg)?, leg.id)))
+            .collect();
+        for (trunk, leg) in held {
+            self.warn_unconfirmed_release(&trunk, leg, id);
+        }
+    }
+
+    /// Takes a channel for a call that comes in over a trunk. An emergency call gets one though all
+    /// are in use: the far end has found one free.
+    pub(crate) fn seize_incoming(&mut self, id: CallId, is_emergency: bool) -> Result<(), Cause> {
+        let Some(call) = self.state.calls.get(&id) else {
+            return Ok(());
+        };
+        let Some(trunk) = call.legs.first().and_then(|leg| State::trunk_of(call, leg)) else {
+            return Ok(());
+        };
+        let leg = call.legs.first().map(|leg| leg.id).unwrap_or_default();
+        let ack = call.ack;
+        let Some(site) = self.site(&trunk.0).cloned() else {
+            return Ok(());
+        };
+        if !site.trunks.contains_key(&trunk.1) {
+            return Err(Cause::FORBIDDEN);
+        }
+        self.flag_forged_calls(&trunk, ack);
+        if !is_emergency && !self.has_trunk_capacity(&site, &trunk) {
+            self.count_trunk_rejection(&trunk);
+            return Err(Cause::CONGESTION);
+        }
+        self.seize_channel(&site, &trunk, leg);
+        Ok(())
+    }
+
+    /// Sends a call out over the next trunk and destination that were not tried yet. A forwarded
+    /// call goes to the number that the phone named.
+    pub(crate) fn dial_out(
+        &mut self,
+        id: CallId,
+        forwarded: Option<ForwardInfo>,
+    ) -> Result<(), DialOutError> {
+        self.dial_trunks(id, forwarded, None)
+    }
+
+    /// Replaces a failed or silent trunk leg with the next attempt. False if there is none.
+    pub(crate) fn dial_next_trunk(&mut self, id: CallId, leg: &LegRow) -> bool {
+        let external = ExternalDial::repeating(leg, leg.first_attempt());
+        self.dial_trunks(id, leg.forwarded.clone(), external)
+            .is_ok()
+    }
+
+    /// As `State::dial_out`, also for an external leg. That is never an automatic call, even within a callback, so
+    /// breakers and pacing do not hold it.
+    pub(crate) fn dial_trunks(
+        &mut self,
+        id: CallId,
+        forwarded: Option<ForwardInfo>,
+        external: Option<ExternalDial>,
+    ) -> Result<(), DialOutError> {
+        let Some(call) = self.state.calls.get(&id) else {
+            return Err(DialOutError::Tried);
+        };
+        let Some(site) = self.site(&call.tenant).cloned() else {
+            return Err(DialOutError::Tried);
+        };
+        let to = match (&external, &forwarded) {
+            (Some(dial), _) => dial.leg.to.clone(),
+            (None, Some(forwarded)) => forwarded.to.clone(),
+            (None, None) => self.dialled_number(&site, call),
+        };
+        // An outside agent or group member is reached the same way whoever calls.
+        let by = routed_extension(call, forwarded.as_ref())
+            .filter(|_| external.is_none() || forwarded.is_some());
+        let Some((rule, number)) = outbound_route_for(&site, by, &to) else {
+            return Err(DialOutError::Tried);
+        };
+        let tenant = call.tenant.clone();
+        let trunks = usable_trunks(&site, rule, call, &to);
+        let is_emergency = call.emergency.is_some();
+        let tried = call
+            .ways_tried(external.as_ref())
+            .ok_or(DialOutError::Tried)?;
+        let mut outgoing = self.billable_call(&site, call, (number.as_str(), forwarded.as_ref()));
+        if forwarded.is_none() && external.as_ref().is_some_and(|dial| dial.agent.is_some()) {
+            outgoing.exempt_caller();
+        }
+        if let Some(embedded) = rule.embedded_number(&site, &number) {
+            self.enforce_barring(&site, &outgoing, embedded)
+                .map_err(DialOutError::Limited)?;
+        }
+        self.enforce_spending_limits(&outgoing)
+            .map_err(DialOutError::Limited)?;
+        let mut limited = BTreeMap::new();
+        let mut full = BTreeSet::new();
+        let (mut is_barred, mut slots) = (false, BTreeSet::new());
+        // Destinations that are down are tried when no other is left.
+        let twice = [false, true].into_iter();
+        for (avoided, name) in
+            twice.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name)))
+        {
+            let Some(spec) = site.trunks.get(name) else {
+                continue;
+            };
+            let trunk = (tenant.clone(), name.clone());
+            let is_off = self.state.trunks.get(&trunk).is_some_and(|row| row.is_off);
+            if is_off && !is_emergency {
+                continue;
+            }
+            let ways = weighted_order(&spec.destinations, id.0).into_iter();
+            let mut ways = ways
+                .filter(|way| self.is_destination_avoided(&site, &trunk, way) == avoided)
+                .map(|host| uri_at(host, &number));
+            let Some(uri) = ways.find(|uri| !tried.contains(&(name.clone(), uri.clone()))) else {
+                continue;
+            };
+            if !self.has_trunk_capacity(&site, &trunk) {
+                full.insert(trunk);
+                continue;
+            }
+            if let Some(limit) = self.trunk_limit_hit(&outgoing, name) {
+                limited.insert(name.clone(), limit);
+                continue;
+            }
+            if external.is_none() && self.is_barred_by_breaker(id, &trunk) {
+                is_barred = true;
+                continue;
+            }
+            if let Some(slot) = self
+                .next_dial_slot(id, &trunk)
+                .filter(|_| forwarded.is_none() && external.is_none())
+            {
+                slots.insert((slot, trunk));
+                continue;
+            }
+            let target = LegTarget { uri, flow: None };
+            let leg = self.add_leg(id, LegRole::Trunk(name.clone(), number), target);
+            if let Some(forwarded) = forwarded {
+                self.mark_forwarded(id, leg, forwarded);
+            }
+            if let Some(dial) = external
+                && let Some(row) = self
+                    .state
+                    .calls
+                    .get_mut(&id)
+                    .and_then(|call| call.leg_mut(leg))
+            {
+                dial.mark(row);
+            }
+            self.add_leg_record_rule(id, leg, rule.record);
+            self.seize_channel(&site, &trunk, leg);
+            self.record_trunk_dial(id, &trunk, leg);
+            self.start_campaign_ring_timeout(id);
+            self.track_outbound_call(id);
+            self.open_bill(leg, outgoing, name);
+            return Ok(());
+        }
+        if let Some((slot, trunk)) = slots.first()
+            && self.wait_for_slot(id, trunk, *slot)
+        {
+            return Ok(());
+        }
+        let is_unavailable = is_barred || !slots.is_empty() || !full.is_empty();
+        if is_unavailable && external.is_none() {
+            self.refund_undialled(id);
+        }
+        for trunk in &full {
+            self.count_trunk_rejection(trunk);
+        }
+        for (trunk, limit) in &limited {
+            self.record_limit_hit(Payer::Trunk(trunk.clone()), &outgoing, *limit);
+        }
+        Err(match limited.into_values().next() {
+            _ if is_unavailable => DialOutError::Full,
+            Some(limit) => DialOutError::Limited(limit),
+            None => DialOutError::Tried,
+        })
+    }
+
+    /// True when a trunk's failure is one that another destination may not have.
+    pub(crate) fn is_failover_cause(cause: Cause) -> bool {
+        is_failover_status(cause.status)
+    }
+
+    /// Notes that one address of a destination's host has not taken a call, while others are left.
+    pub(crate) fn record_failed_address(
+        &mut self,
+        id: CallId,
+        leg: LegId,
+        other_than: Option<SocketAddr>,
+    ) {
+        let leg = self
+            .state
+            .calls
+            .get_mut(&id)
+            .and_then(|call| call.leg_mut(leg));
+        if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
+            leg.other_than = other_than.or(leg.other_than);
+        }
+    }
+
+    /// Keeps the live legs of a call whose node died as orphaned legs. The node that holds their
+    /// service address now ends them.
+    pub(crate) fn orphan_legs(&mut self, id: CallId) {
+        let Some(call) = self.state.calls.get(&id).cloned() else {
+            return;
+        };
+        for leg in call.legs.iter().filter(|leg| leg.is_live()) {
+            self.orphan_leg(&call, leg, Cause::NODE_LOST);
+        }
+    }
+
+    /// Keeps one leg as an orphaned leg. Its far end is told `cause`, unless the leg was to end
+    /// with another one already.
+    pub(crate) fn orphan_leg(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
+        let row = self.orphaned_leg_row(call, leg, cause);
+        let until = row.until;
+        self.state.orphaned_legs.insert(row);
+        self.state.set_deadline(until, Deadline::Leftover(leg.id));
+    }
+
+    /// Rebuilds the channels a call's legs hold.
+    pub(crate) fn index_channels(&mut self) {
+        let calls = self.state.calls.values();
+        let live = calls.flat_map(|call| {
+            let legs = call.legs.iter().filter(|leg| leg.is_live());
+            legs.filter_map(|leg| Some((State::trunk_of(call, leg)?, leg.id)))
+        });
+        let left = self.state.orphaned_legs.values().filter_map(|row| {
+            let trunk = (row.tenant.clone(), row.trunk.clone()?);
+            Some((trunk, row.leg))
+        });
+        let all: Vec<_> = live.chain(left).collect();
+        for (trunk, leg) in all {
+            self.state.channels.entry(trunk).or_default().insert(leg);
+        }
+    }
+
+    /// True if another destination or address of the same trunk follows a failed leg, and speaks for the trunk.
+    fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|_| Self::is_failover_cause(cause))?;
+        let own = call.leg(leg)?;
+        let LegRole::Trunk(name, number) = &own.role else {
+            return None;
+        };
+        let tried = call.ways_tried(None)?;
+        let mut destinations = self
+            .site(&call.tenant)?
+            .trunks
+            .get(name)?
+            .destinations
+            .iter();
+        Some(
+            call.legs
+                .iter()
+                .any(|next| next.id > leg && next.role == own.role)
+                || destinations
+                    .any(|to| !tried.contains(&(name.clone(), uri_at(&to.what, number)))),
+        )
+    }
+
+    /// Learns from the answer (`None`) or the end of a leg whether its destination answers, and
+    /// counts a call that the carrier refuses.
+    pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
+        if self.has_level(3)
+            && cause
+                .is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true))
+        {
+            self.judge_trunk_leg(call, leg, cause);
+        }
+        let Some(call) = self.state.calls.get(&call) else {
+            return;
+        };
+        let Some(leg) = call.leg(leg) else {
+            return;
+        };
+        let (LegRole::Trunk(name, _), Some(target)) = (leg.transport_role(), &leg.target) else {
+            return;
+        };
+        if cause.is_some() && leg.other_than.is_some() {
+            // Another address of the same host may still answer.
+            return;
+        }
+        // An end after our own CANCEL, or after the answer, says nothing about the destination.
+        let asked = leg.want == DesiredLegState::Alert && leg.connected_at().is_none();
+        let trunk = (call.tenant.clone(), name.clone());
+        let destination = self.destination_of(&trunk, &target.uri);
+        if asked && cause.is_some_and(|cause| is_carrier_rejection(cause.status)) {
+            self.count_trunk_rejection(&trunk);
+        }
+        let answers = match cause {
+            None => true,
+            Some(Cause::SILENCE) if asked => false,
+            // "Unavailable" may be said of the called party, or of a full carrier.
+            Some(cause) if asked && !matches!(cause.status, 408 | 503 | 504) => true,
+            Some(_) => return,
+        };
+        let Some(destination) = destination else {
+            return;
+        };
+        if answers {
+            self.mark_destination_up(&trunk, &destination, false);
+        } else {
+            self.mark_destination_down(&trunk, &destination, (408, 1), false);
+        }
+    }
+
+    /// Sends the call out over a trunk. Returns how it ends if no trunk takes it, or if the extension
+    /// that pays for it has too many calls over trunks.
+    pub(crate) fn ring_trunk(
+        &mut self,
+        id: CallId,
+        to: Option<E164>,
+        forwarded: Option<ForwardInfo>,
+    ) -> Option<(Disposition, Cause)> {
+        let call = self.state.calls.get(&id)?;
+        let payer = forwarded.as_ref().map(|forwarded| forwarded.by.clone());
+        let payer = payer.or_else(|| call.from.extension.clone());
+        let payer = payer.map(|extension| (call.tenant.clone(), extension));
+        if payer.is_some_and(|payer| !self.admit_outbound_call(&payer, to)) {
+            return Some((Disposition::Rejected, Cause::CALLS_OUT));
+        }
+        match self.dial_out(id, forwarded) {
+            Ok(()) => {
+                self.start_ring_timeout(id);
+                None
+            }
+            Err(DialOutError::Full) => Some((Disposition::Failed, Cause::CONGESTION)),
+            Err(DialOutError::Tried) => Some((Disposition::Failed, Cause::UNKNOWN_NUMBER)),
+            Err(DialOutError::Limited(limit)) => Some((Disposition::Rejected, limit.cause())),
+        }
+    }
+}
+
+/// The extension whose routes apply. Callbacks and campaign calls are admitted for the unrestricted ones.
+fn routed_extension<'c>(
+    call: &'c CallRow,
+    forwarded: Option<&'c ForwardInfo>,
+) -> Option<&'c Extension> {
+    let caller = call
+        .from
+        .extension
+        .as_ref()
+        .filter(|_| call.callback.is_none() && call.task.is_none());
+    forwarded.map(|forwarded| &forwarded.by).or(caller)
+}
+
+/// The trunks of a route that a call may use, in the order in which it tries them.
+fn usable_trunks<'r>(
+    site: &Site,
+    rule: &'r RouteSpec,
+    call: &CallRow,
+    to: &str,
+) -> Vec<&'r TrunkName> {
+    // The customer of a callback has dialled nothing in this call, and is called over any trunk.
+    let back = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
+    let task = call.task.as_ref().filter(|_| call.is_dialling_task());
+    let campaign = task.and_then(|task| site.campaign(&task.campaign));
+    let only = campaign.and_then(|spec| spec.trunk.as_ref());
+    let mut trunks = weighted_order(&rule.trunks, call.id.0);
+    trunks.retain(|name| Some(*name) != back && only.is_none_or(|only| only == *name));
+    trunks
+}

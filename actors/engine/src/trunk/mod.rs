@@ -1,0 +1,5 @@
+//! SIP trunks: the rules that `apply` runs.
+
+pub(crate) mod channels;
+mod destinations;
+mod registration;

@@ -1,0 +1,112 @@
+//! Carriers at which we register: which service address a registration names, how it stands, and
+//! what that means for calls.
+//!
+//! The node that holds the address keeps the registration. When that node dies, the address moves,
+//! and its next holder goes on; the carrier sees the same address all the time.
+
+use strowger_model::command::{RegistrarReport, Rejection, Reply};
+use strowger_model::ids::TrunkName;
+use strowger_model::keys::account_secret;
+use strowger_model::limits;
+use strowger_model::operations::event::Value;
+use strowger_model::site::Site;
+use strowger_model::trunk::TrunkRegistration;
+
+use crate::Engine;
+use crate::cluster::nodes::RemovalMode;
+
+impl Engine {
+    /// A registrar has answered the node that keeps our registration there, or has not.
+    pub(crate) fn update_trunk_registration(&mut self, seen: RegistrarReport) -> Reply {
+        let key = (seen.tenant, seen.trunk);
+        let address = self.state.addresses.get(&seen.address);
+        let is_current = address.is_some_and(|row| row.epoch == seen.epoch)
+            && self.registration_address(&key) == Some(seen.address);
+        if !is_current {
+            return Reply::Refused(Rejection::Stale);
+        }
+        let now = self.state.meta.now;
+        let row = self.trunk_row_mut(&key);
+        let before = row.registration.take();
+        let turned = before.as_ref().is_none_or(|old| old.is_up != seen.is_up);
+        let since = before.as_ref().filter(|_| !turned).map(|old| old.since);
+        let failing = before.as_ref().and_then(|old| old.failing_since);
+        let answer = cut(seen.answer);
+        let mut route = seen.route;
+        route.truncate(limits::CARRIER_ROUTES);
+        let routes_fit = route
+            .iter()
+            .all(|one| one.len() <= limits::CARRIER_ROUTE_BYTES);
+        row.registration = Some(TrunkRegistration {
+            is_up: seen.is_up,
+            since: since.unwrap_or(now),
+            failing_since: seen.is_failing.then(|| failing.unwrap_or(now)),
+            answer: answer.clone(),
+            realm: seen.realm.map(cut).or(before.and_then(|old| old.realm)),
+            route: if routes_fit { route } else { Vec::new() },
+            server: seen.server,
+        });
+        if turned && seen.is_up {
+            self.expedite_probe(&key);
+            let fields = [("address", Value::from(seen.address.to_string()))];
+            self.event("trunk.registered", &key.1, fields);
+        } else if turned {
+            self.unregistered(&key.1, answer);
+        }
+        Reply::Done
+    }
+
+    fn unregistered(&mut self, trunk: &TrunkName, reason: String) {
+        self.event("trunk.unregistered", trunk, [("reason", reason.into())]);
+    }
+
+    /// Forgets registrations and passwords of accounts that leave with a change of the site.
+    pub(crate) fn reconcile_trunk_accounts(
+        &mut self,
+        before: Option<&Site>,
+        site: &Site,
+        leaving: RemovalMode,
+    ) {
+        let before = before.into_iter().flat_map(|before| &before.trunks);
+        for (name, old) in before {
+            let new = site.trunks.get(name);
+            let new = new.and_then(|spec| spec.account.as_ref());
+            let Some(account) = &old.account else {
+                continue;
+            };
+            let key = (site.tenant.clone(), name.clone());
+            let is_same = new.is_some_and(|new| {
+                new.registrar == account.registrar
+                    && new.user == account.user
+                    && new.login() == account.login()
+                    && new.realm == account.realm
+            });
+            // The password in force is another account's. That of a version that returns comes with the command.
+            let is_void = match leaving {
+                RemovalMode::Forgotten => new.is_none(),
+                RemovalMode::Kept => new.is_some() && !is_same,
+            };
+            if is_void {
+                let secret = (key.0.clone(), account_secret(name));
+                self.state.batch.secrets.push((secret, None));
+            }
+            if is_same {
+                continue;
+            }
+            let row = self.state.trunks.get(&key);
+            if row.is_none_or(|row| row.registration.is_none()) {
+                continue;
+            }
+            let known = self.trunk_row_mut(&key).registration.take();
+            if known.is_some_and(|known| known.is_up) {
+                self.unregistered(name, String::from("the site has no such account any more"));
+            }
+        }
+    }
+}
+
+/// A text of a carrier, not longer than a row may keep.
+fn cut(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
+    text
+}

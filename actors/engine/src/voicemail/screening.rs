@@ -1,0 +1,103 @@
+//! Silence is no message. A new voicemail causes no MWI, event, e-mail or callback until the node that recorded it has
+//! checked it for speech. Without a verdict, it is delivered at its deadline.
+
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::command::Reply;
+use strowger_model::crm::interaction::Channel;
+use strowger_model::crm::{Interaction, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{CallId, RecordingId};
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{Rows, Table};
+use strowger_model::voicemail::mailbox::VoicemailRow;
+
+use crate::Engine;
+
+/// A customer's contacts that begin in the same millisecond.
+const CONTACTS_MAX: usize = 64;
+
+impl Engine {
+    fn unscreened_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        self.state
+            .messages
+            .values()
+            .find(|row| row.id == id && row.is_unscreened)
+    }
+
+    /// Applies a verdict that arrives after the caller has left the box.
+    pub(crate) fn voicemail_screened(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: RecordingId,
+        is_silent: bool,
+    ) -> Reply {
+        if is_silent && let Some(call) = self.unscreened_voicemail(id).map(|row| row.call) {
+            self.unlink_voicemail(rows, call, id);
+        }
+        self.finish_screening(id, is_silent);
+        Reply::Done
+    }
+
+    /// Delivers or discards a message. Once it is delivered, no verdict changes it.
+    pub(crate) fn finish_screening(&mut self, id: RecordingId, is_silent: bool) {
+        let Some(mut row) = self.unscreened_voicemail(id).cloned() else {
+            return;
+        };
+        if is_silent {
+            let fields = [
+                ("call", Value::from(row.call.to_string())),
+                ("lasts_ms", row.length_ms().into()),
+            ];
+            self.event("mailbox.silent", &row.mailbox, fields);
+            return self.delete_voicemail(&row.key());
+        }
+        row.is_unscreened = false;
+        row.is_to_mail = self
+            .email_of(&(row.tenant.clone(), row.mailbox.clone()))
+            .is_some();
+        self.state.messages.insert(row.clone());
+        if row.removal.is_none() {
+            self.message_came(&row);
+        }
+        // A caller who went on to the operator is not called back during that call.
+        let call = self.state.calls.get(&row.call);
+        let goes_on = call.is_some_and(|call| !call.is_over() && call.mailbox().is_none());
+        let callback = self.state.callbacks.get(&row.call);
+        if goes_on && callback.is_some_and(|callback| callback.message == Some(id)) {
+            self.back_off_callback(row.call);
+        }
+    }
+
+    /// The customer's timeline was written at the hangup, and already names the message.
+    fn unlink_voicemail(&mut self, rows: &mut dyn Rows, call: CallId, id: RecordingId) {
+        let unwritten = self
+            .state
+            .batch
+            .cdrs
+            .iter()
+            .find(|cdr| cdr.call == call)
+            .cloned();
+        let cdr = unwritten.or_else(|| read_cdr(rows, call));
+        let prefix = cdr.and_then(|cdr| {
+            Some(keys::contacts_at(
+                &cdr.tenant,
+                cdr.customer.as_ref()?,
+                cdr.started_at,
+            ))
+        });
+        let Some(prefix) = prefix else {
+            return;
+        };
+        for (key, value) in rows.scan(Table::Interaction, &prefix, None, CONTACTS_MAX) {
+            if let Some(mut contact) = decode_row::<Interaction>(&value)
+                && contact.message == Some(id)
+            {
+                contact.message = None;
+                if contact.channel == Channel::Message {
+                    contact.channel = Channel::Call;
+                }
+                self.writer(rows).put(Table::Interaction, &key, &contact);
+            }
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Somebody speaks into a mailbox, or hears what others have spoken there: the part that leaving a message
+//! ([`VoicemailDeposit`](strowger_model::call::stage::VoicemailDeposit)) and hearing messages ([`VoicemailRetrieval`](strowger_model::call::stage::VoicemailRetrieval)) have in common.
+//!
+//! Invariants: what the caller hears has a number, as in menus, and an answer to an earlier prompt changes
+//! nothing; the sound of a message begins with a commit; the caller hears that it is saved only after two
+//! nodes have it.
+
+use strowger_model::call::stage::VoiceCapture;
+use strowger_model::deadline::Deadline;
+use strowger_model::ids::{CallId, MailboxName, RecordingId};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::limits;
+use strowger_model::voicemail::mailbox::{
+    CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow,
+};
+use strowger_model::voicemail::stages::common::END;
+
+use crate::Engine;
+
+/// A stage in which the caller is in a mailbox, and may speak there.
+pub(crate) trait MailboxStage: Sized {
+    /// The greeting that the caller records; `None` for a message.
+    fn recorded_greeting(&self) -> Option<GreetingKind>;
+
+    /// The mailbox.
+    fn mailbox(&self) -> &MailboxName;
+
+    /// The same stage, in which the caller speaks, and hears this meanwhile.
+    fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self;
+}
+
+/// How it goes on when somebody who speaks has pressed a key, or the time for that is over.
+pub(crate) enum RecordTransition<S> {
+    /// Nothing: the second copy of the sound is awaited.
+    Waits,
+    /// The caller speaks on, or has finished, in this stage.
+    GoesOn(S),
+    /// The caller has said too little for it to be kept.
+    TooLittle(S),
+}
+
+/// True for an answer that does not end what the caller speaks: another key than #.
+fn speaks_on(answer: &MenuAnswer) -> bool {
+    matches!(answer, MenuAnswer::Key(key) if key.as_char() != END)
+}
+
+impl Engine {
+    /// The caller hears a tone, and speaks from now on. Returns the stage in which the call goes on, or
+    /// `None` if the call is gone.
+    pub(crate) fn start_mailbox_recording<S: MailboxStage>(
+        &mut self,
+        id: CallId,
+        stage: S,
+    ) -> Option<S> {
+        let speaking = self.begin_speaking(id, stage.mailbox(), stage.recorded_greeting())?;
+        Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
+    }
+
+    /// Somebody who speaks has pressed a key, or the time for that is over.
+    pub(crate) fn handle_record_input<S: MailboxStage>(
+        &mut self,
+        id: CallId,
+        (stage, speaking): (S, VoiceCapture),
+        answer: &MenuAnswer,
+    ) -> RecordTransition<S> {
+        if speaking.is_done {
+            return RecordTransition::Waits;
+        }
+        let speaking = if speaks_on(answer) {
+            Some(speaking)
+        } else {
+            self.end_speaking(id, speaking)
+        };
+        match speaking {
+            Some(speaking) => RecordTransition::GoesOn(stage.with_record_phase(speaking, None)),
+            None => RecordTransition::TooLittle(stage),
+        }
+    }
+
+    /// The caller speaks from now on: a message, or the greeting of the mailbox.
+    fn begin_speaking(
+        &mut self,
+        id: CallId,
+        mailbox: &MailboxName,
+        greeting: Option<GreetingKind>,
+    ) -> Option<VoiceCapture> {
+        let is_greeting = greeting.is_some();
+        let (now, recording) = (self.state.meta.now, RecordingId(self.mint_id()));
+        let call = self.state.calls.get(&id)?;
+        let row = VoicemailRow {
+            id: recording,
+            tenant: call.tenant.clone(),
+            mailbox: mailbox.clone(),
+            from: self.served_party(call),
+            to: call.to.clone(),
+            customer: call.customer.clone(),
+            call: id,
+            left_at: now,
+            ended_at: None,
+            heard_at: None,
+            is_greeting,
+            is_to_mail: false,
+            is_lost: false,
+            removal: None,
+            greeting: greeting.unwrap_or_default(),
+            is_kept: false,
+            is_unscreened: false,
+        };
+        self.state.batch.recordings.push(row.recording());
+        self.state.messages.insert(row);
+        let longest_ms = if is_greeting {
+            limits::GREETING_MS_MAX
+        } else {
+            limits::MESSAGE_MS_MAX
+        };
+        let until = now.plus(longest_ms);
+        self.state.set_deadline(until, Deadline::Call(id));
+        let spoken = CallerRecording {
+            recording,
+            since: now,
+        };
+        Some(VoiceCapture {
+            spoken,
+            is_done: false,
+            until,
+        })
+    }
+
+    /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
+    /// be kept.
+    fn end_speaking(&mut self, id: CallId, speaking: VoiceCapture) -> Option<VoiceCapture> {
+        let key = self.spoken_key(id)?;
+        if !self.finish_voicemail(&key) {
+            return None;
+        }
+        let until = self.state.meta.now.plus(limits::MESSAGE_SAVED_MS);
+        self.state.set_deadline(until, Deadline::Call(id));
+        Some(VoiceCapture {
+            is_done: true,
+            until,
+            ..speaking
+        })
+    }
+
+    /// The message or greeting that the caller speaks now.
+    fn spoken_key(&self, id: CallId) -> Option<VoicemailKey> {
+        let call = self.state.calls.get(&id)?;
+        call.message_of(call.caller_recording()?)
+    }
+
+    /// If the caller has spoken a greeting, it takes the place of the old one, or is dropped.
+    pub(crate) fn finish_greeting(&mut self, id: CallId, is_kept: bool) {
+        let call = self.state.calls.get(&id);
+        let key = call.and_then(|call| call.message_of(call.replicating_recording()?));
+        let row = key.and_then(|key| self.state.messages.get(&key));
+        match row.filter(|row| row.is_greeting).map(VoicemailRow::key) {
+            Some(key) if is_kept => self.replace_greeting(&key),
+            Some(key) => self.delete_voicemail(&key),
+            None => {}
+        }
+    }
+
+    /// The call ends. A message is kept as far as the caller has spoken it, a greeting only if it is complete.
+    pub(crate) fn stop_mailbox_recording(&mut self, id: CallId) {
+        self.stop_spoken_answer(id);
+        self.finish_greeting(id, true);
+        let Some(key) = self.spoken_key(id) else {
+            return;
+        };
+        let row = self.state.messages.get(&key);
+        if row.is_some_and(|row| row.is_greeting) {
+            self.delete_voicemail(&key);
+        } else {
+            self.finish_voicemail(&key);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Zero-out: 0 takes a caller from a voicemail box to its operator.
+
+use strowger_model::call::stage::VoicemailDeposit;
+use strowger_model::ids::CallId;
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::site::Script;
+
+use crate::Engine;
+
+impl Engine {
+    /// Returns false unless the input asks for the operator. What the caller has said so far is delivered.
+    pub(crate) fn zero_out(
+        &mut self,
+        id: CallId,
+        deposit: &VoicemailDeposit,
+        answer: &MenuAnswer,
+    ) -> bool {
+        let is_zero = matches!(answer, MenuAnswer::Key(key) if key.as_char() == '0');
+        let call = self.state.calls.get(&id).filter(|_| is_zero);
+        let Some(operator) = call
+            .and_then(|call| self.deposit_operator(call, deposit))
+            .cloned()
+        else {
+            return false;
+        };
+        let now = self.state.meta.now;
+        self.stop_mailbox_recording(id);
+        self.record_menu_choice(id, "0".to_owned());
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.track_menu_visit(None, now);
+            // One return per digit, so a silent caller cannot loop.
+            call.return_path = vec![Script::Mailbox(deposit.mailbox.clone())];
+        }
+        if self.route_to_target(id, &operator).is_some() {
+            // The operator cannot be rung, so the caller may still leave a message.
+            self.route_to_ivr(id, Script::Mailbox(deposit.mailbox.clone()));
+        }
+        true
+    }
+}

@@ -1,0 +1,172 @@
+//! An agent has taken the callback of a customer who has left messages, and hears them before the customer is
+//! dialled. Any key ends a message. A customer who has talked with an agent since is dialled only after a key, and
+//! somebody whom the exchange may not call is not dialled at all.
+//!
+//! Invariant: a message counts as heard only if it was played, or nearly all of it.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::call::stage::{Stage, VoicemailPreview};
+use strowger_model::call::{CallRow, Cause, Disposition, LegRow};
+use strowger_model::ids::{AgentId, CallId, RecordingId};
+use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_model::limits;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+
+use crate::Engine;
+use crate::call::stages::StageHandler;
+use crate::call::stages::playback::ANSWERED;
+
+impl StageHandler for VoicemailPreview {
+    fn caller_hangup_ending(&self, _cause: Cause) -> Option<(Disposition, Cause)> {
+        None
+    }
+
+    /// The agent has hung up. The customer waits on, unless nothing is left to be done.
+    fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        let row = engine.state.calls.get(&call);
+        if row.is_some_and(|row| row.is_caller_leg(leg)) {
+            engine.leave_message(call, self);
+            engine.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
+        }
+    }
+
+    fn on_deadline(&self, _engine: &mut Engine, _call: CallId) {}
+
+    fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
+        if !engine.hears_next_message(call, self)
+            && !engine.needs_no_call(call)
+            && !engine.end_barred_callback(call)
+        {
+            engine.dial_behind_message(call, self);
+        }
+    }
+
+    fn on_dtmf(&self, engine: &mut Engine, call: CallId, _key: DtmfDigit) {
+        if !engine.hears_next_message(call, self) && !engine.end_barred_callback(call) {
+            engine.dial_behind_message(call, self);
+        }
+    }
+}
+
+impl Engine {
+    /// The agent has answered, and hears the message first.
+    pub(crate) fn start_voicemail_preview(
+        &mut self,
+        id: CallId,
+        agent: &AgentId,
+        message: RecordingId,
+    ) {
+        let since = self.state.meta.now;
+        let Some(call) = self.state.calls.get_mut(&id) else {
+            return;
+        };
+        call.stage = Stage::VoicemailPreview(VoicemailPreview {
+            agent: agent.clone(),
+            message,
+            since,
+            missing: None,
+        });
+        let key = (call.tenant.clone(), agent.clone());
+        self.count_agent_time(&key);
+        if let Some(agent) = self.state.agents.get_mut(&key) {
+            agent.activity = AgentActivity::Talking(id);
+            agent.missed = 0;
+        }
+    }
+
+    /// The agent has heard a message. True if the customer has left another one, which follows.
+    fn hears_next_message(&mut self, id: CallId, hearing: &VoicemailPreview) -> bool {
+        if hearing.missing.is_none() {
+            self.mark_recording_heard(hearing.message);
+        }
+        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let next = row.and_then(|row| self.unheard_voicemail(row));
+        // It is still new if its sound is missing.
+        let next = next.filter(|next| *next != hearing.message);
+        let since = self.state.meta.now;
+        let Some((call, message)) = self.state.calls.get_mut(&id).zip(next) else {
+            return false;
+        };
+        call.stage = Stage::VoicemailPreview(VoicemailPreview {
+            agent: hearing.agent.clone(),
+            message,
+            since,
+            missing: None,
+        });
+        true
+    }
+
+    /// The agent has hung up while a message was played. If the exchange does not call its customer by itself, and the
+    /// agent has heard most of the message, nobody else is asked to hear it.
+    fn leave_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
+        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = row.filter(|row| row.has_talked || self.not_called(row).is_some());
+        let Some(origin) = row.map(|row| row.id) else {
+            return;
+        };
+        if !self.has_heard_most(hearing) {
+            return;
+        }
+        self.mark_recording_heard(hearing.message);
+        let row = self.state.callbacks.get(&origin);
+        // The customer may have left another one.
+        let is_last = row.is_some_and(|row| self.unheard_voicemail(row).is_none());
+        if is_last && !self.needs_no_call(id) {
+            self.drop_callback(origin);
+            self.event("callback.given_up", origin, []);
+        }
+    }
+
+    /// True if not much is left of the message that an agent hears, or it was deleted meanwhile.
+    fn has_heard_most(&self, hearing: &VoicemailPreview) -> bool {
+        let heard_ms = self.state.meta.now.since(hearing.since);
+        let lasts_ms = self.voicemail(hearing.message).map(VoicemailRow::length_ms);
+        let needed_ms = lasts_ms.unwrap_or(0) * limits::MESSAGE_HEARD_PERCENT / 100;
+        hearing.missing.is_none() && heard_ms >= needed_ms
+    }
+
+    /// Ends the callback of a customer who has talked with an agent since leaving the message. False if the
+    /// customer has not.
+    fn needs_no_call(&mut self, id: CallId) -> bool {
+        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let Some(row) = row.filter(|row| row.has_talked) else {
+            return false;
+        };
+        self.cancel_callback(row.id, row.came_in);
+        true
+    }
+
+    /// Ends the callback of somebody whom the exchange may not call: the number is closed, hidden, or only claimed.
+    /// The agent is told so, and sees to it in another way. False for everybody else.
+    pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
+        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
+        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let found = row.and_then(|row| Some((row.id, self.not_called(row)?)));
+        let Some((origin, language)) = found else {
+            return false;
+        };
+        self.drop_callback(origin);
+        self.event("callback.given_up", origin, []);
+        self.announce_and_hang_up(id, (language, Announcement::NotCalled), ANSWERED);
+        true
+    }
+
+    /// The language of the queue, if its customer is one whom the exchange may not call.
+    fn not_called(&self, row: &CallbackRow) -> Option<Language> {
+        let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
+        let rule = spec.treatment.callback.as_ref()?;
+        let may_call = self.is_caller_dialable(&row.tenant, &row.from, rule);
+        (!may_call).then_some(spec.treatment.language)
+    }
+
+    fn dial_behind_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
+        let agents = self.state.calls.get(&id).and_then(CallRow::caller);
+        if let Some(leg) = agents.map(|leg| leg.id) {
+            self.dial_for_agent(id, leg, &hearing.agent);
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The options menu of a voicemail box: greetings and the PIN. The digits are Asterisk's where it has the option.
+
+use strowger_model::call::stage::{RetrievalStep, Stage, VoicemailRetrieval};
+use strowger_model::ids::CallId;
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::operations::event::Value;
+use strowger_model::security::user::PinHash;
+use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailRow};
+use strowger_model::voicemail::pin::VoicemailPinRow;
+use strowger_model::voicemail::prompts::VoicemailPrompt;
+
+use crate::Engine;
+
+impl Engine {
+    /// Plays `prompts`, then the menu.
+    pub(crate) fn offer_mailbox_options(
+        &mut self,
+        id: CallId,
+        retrieval: VoicemailRetrieval,
+        mut prompts: Vec<VoicemailPrompt>,
+    ) {
+        if self.temporary_greeting(id, &retrieval).is_some() {
+            prompts.push(VoicemailPrompt::TemporaryChoice);
+        }
+        prompts.push(VoicemailPrompt::Options);
+        self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Options, prompts));
+    }
+
+    pub(super) fn mailbox_option_chosen(
+        &mut self,
+        id: CallId,
+        retrieval: VoicemailRetrieval,
+        key: Option<DtmfDigit>,
+    ) {
+        let temporary = self
+            .temporary_greeting(id, &retrieval)
+            .map(VoicemailRow::key);
+        match (key.map(DtmfDigit::as_char), temporary) {
+            (Some('1'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Unavailable),
+            (Some('2'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Busy),
+            (Some('4'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Temporary),
+            // A PIN would give a member access beyond the membership.
+            (Some('5'), _) if !retrieval.is_member => {
+                self.ask_for_new_pin(id, retrieval, vec![VoicemailPrompt::NewPin])
+            }
+            (Some('6'), Some(greeting)) => {
+                self.delete_voicemail(&greeting);
+                self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Deleted]);
+            }
+            (Some('*') | None, _) => self.count_messages(id, retrieval),
+            _ => self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::Refused]),
+        }
+    }
+
+    pub(super) fn ask_for_greeting(
+        &mut self,
+        id: CallId,
+        mut retrieval: VoicemailRetrieval,
+        kind: GreetingKind,
+    ) {
+        retrieval.greeting = kind;
+        let prompts = vec![VoicemailPrompt::Speak];
+        self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Asked, prompts));
+    }
+
+    /// Asks to confirm the first entry.
+    pub(crate) fn new_pin_entered(&mut self, id: CallId, prompt: u32, hash: PinHash) {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| call.prompts == prompt);
+        if let Some(Stage::VoicemailRetrieval(mut retrieval)) = call.map(|call| call.stage.clone())
+            && retrieval.step == RetrievalStep::NewPin
+        {
+            retrieval.new_pin = Some(Box::new(hash));
+            self.ask_for_new_pin(id, retrieval, vec![VoicemailPrompt::RepeatPin]);
+        }
+    }
+
+    /// Handles the confirmation, an invalid entry or a timeout.
+    pub(super) fn new_pin_answered(
+        &mut self,
+        id: CallId,
+        mut retrieval: VoicemailRetrieval,
+        answer: &MenuAnswer,
+    ) {
+        let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
+        match (answer, retrieval.new_pin.take().zip(tenant)) {
+            (MenuAnswer::Code { is_right: true }, Some((hash, tenant))) => {
+                self.state.voicemail_pins.insert(VoicemailPinRow {
+                    tenant,
+                    extension: retrieval.mailbox.as_str().into(),
+                    hash: *hash,
+                });
+                let fields = [("call", Value::from(id.to_string()))];
+                self.event("mailbox.pin_changed", &retrieval.mailbox, fields);
+                self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::PinChanged]);
+            }
+            // The caller may still be typing, and the menu would commit those digits.
+            (MenuAnswer::Code { .. }, _) => {
+                let prompts = vec![VoicemailPrompt::PinUnchanged, VoicemailPrompt::NewPin];
+                self.ask_for_new_pin(id, retrieval, prompts);
+            }
+            _ => self.offer_mailbox_options(id, retrieval, vec![VoicemailPrompt::PinUnchanged]),
+        }
+    }
+
+    fn ask_for_new_pin(
+        &mut self,
+        id: CallId,
+        retrieval: VoicemailRetrieval,
+        prompts: Vec<VoicemailPrompt>,
+    ) {
+        self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::NewPin, prompts));
+    }
+}

@@ -1,0 +1,619 @@
+//! Calls between phones: how each path ends, for the caller and in the record.
+
+use strowger_model::call::hangup_prompt::HangupPrompt;
+use strowger_model::call::quality::LegQuality;
+use strowger_model::call::reconcile::LegPhase;
+use strowger_model::call::stage::{Bridged, Stage};
+use strowger_model::call::{
+    Cause, Codec, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
+};
+use strowger_model::command::codec::{decode_command, is_proposer_local};
+use strowger_model::command::{Action, Command, Observation, Rejection, Reply};
+use strowger_model::ids::{AgentId, NodeId};
+use strowger_model::ivr::feature_code_result::ReportPhrase;
+use strowger_model::limits;
+use strowger_model::srtp::MediaKind;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use crate::harness::{Phone, World, answered, ended, held, refusal};
+
+fn two_phones() -> World {
+    let mut world = World::new();
+    world.register("1001", "desk", 3_600);
+    world.register("1005", "desk", 3_600);
+    world
+}
+
+#[test]
+fn an_answered_call_is_bridged_and_recorded_with_its_talk_time() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    assert_eq!(world.word(call), "ringing");
+    world.advance(4_000);
+    let far = world.far_leg(call);
+    world.answers(call, far);
+    assert_eq!(world.row(call).stage, Stage::Bridged(Bridged { far }));
+    assert_eq!(world.row(call).legs[0].seen, ObservedLegState::Answered);
+    world.advance(30_000);
+    world.leaves(call);
+    let cdr = world.cdr(call);
+    assert_eq!(cdr.disposition, Disposition::Answered);
+    assert_eq!((cdr.talk_ms, cdr.cause), (30_000, Cause::NORMAL));
+    assert_eq!(cdr.legs.len(), 2);
+    assert!(
+        cdr.legs
+            .iter()
+            .all(|leg| leg.seen == ObservedLegState::Ended)
+    );
+    assert!(cdr.legs.iter().all(|leg| leg.checkpoint.is_none()));
+    assert!(world.seen.is_empty(), "the owner has forgotten the call");
+}
+
+#[test]
+fn a_record_says_how_each_leg_sounded() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    let far = world.far_leg(call);
+    world.answers(call, far);
+    let silence = LegQuality {
+        silent_ms: 9_000,
+        no_sound: true,
+        ..LegQuality::default()
+    };
+    let mut end = ended(far, Cause::NORMAL);
+    if let Observation::LegEnded { quality, .. } = &mut end {
+        *quality = Some(silence);
+    }
+    world.set_phase(call, far, LegPhase::Gone);
+    world.observe(call, vec![end]);
+    world.run();
+    let cdr = world.cdr(call);
+    let sounded: Vec<Option<LegQuality>> = cdr.legs.iter().map(|leg| leg.quality).collect();
+    assert_eq!(sounded, [None, Some(silence)]);
+}
+
+#[test]
+fn a_record_says_whether_the_sound_was_encrypted() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    let far = world.far_leg(call);
+    let media = MediaKind::Srtp;
+    world.observe(call, vec![Observation::LegMedia { leg: far, media }]);
+    world.answers(call, far);
+    let row = world.row(call);
+    assert_eq!(row.leg(far).map(|leg| leg.media), Some(MediaKind::Srtp));
+    world.leaves(call);
+    let legs = world.cdr(call).legs;
+    let media: Vec<MediaKind> = legs.iter().map(|leg| leg.media).collect();
+    assert_eq!(media, [MediaKind::Rtp, MediaKind::Srtp]);
+}
+
+#[test]
+fn either_side_may_hang_up() {
+    let mut world = two_phones();
+    world.phones.insert("sip:1005@desk".into(), Phone::Answers);
+    let call = world.call("1001", "1005");
+    let far = world.far_leg(call);
+    world.ends(call, far, Cause::NORMAL);
+    assert_eq!(world.cdr(call).disposition, Disposition::Answered);
+}
+
+#[test]
+fn change_of_codec_stands_in_the_row_and_outlasts_a_hold() {
+    let mut world = two_phones();
+    world.phones.insert("sip:1005@desk".into(), Phone::Answers);
+    let call = world.call("1001", "1005");
+    let far = world.far_leg(call);
+    let changed = Observation::LegHeld {
+        leg: far,
+        held: false,
+        codec: Some(Codec::G722),
+        checkpoint: vec![4, 5],
+    };
+    for observation in [changed, held(far, true)] {
+        world.observe(call, vec![observation]);
+        let row = world.row(call);
+        let codec = row.leg(far).and_then(|leg| leg.codec);
+        assert_eq!(codec, Some(Codec::G722));
+    }
+}
+
+#[test]
+fn a_phones_refusal_reaches_the_caller_as_a_suitable_status() {
+    let table = [
+        (486, Disposition::Busy, 486),
+        (600, Disposition::Busy, 486),
+        (603, Disposition::Rejected, 486),
+        (480, Disposition::NoAnswer, 480),
+        (408, Disposition::NoAnswer, 480),
+        (488, Disposition::Rejected, 488),
+        (606, Disposition::Rejected, 480),
+        (404, Disposition::Failed, 480),
+        (401, Disposition::Failed, 480),
+        (302, Disposition::Failed, 480),
+        (200, Disposition::Failed, 480),
+        (500, Disposition::Failed, 480),
+        (503, Disposition::Failed, 480),
+    ];
+    for (status, disposition, told) in table {
+        let mut world = two_phones();
+        world
+            .phones
+            .insert("sip:1005@desk".into(), Phone::Refuses(status));
+        let call = world.call("1001", "1005");
+        let cdr = world.cdr(call);
+        assert_eq!(cdr.disposition, disposition, "phone said {status}");
+        assert_eq!(cdr.cause.status, told, "phone said {status}");
+        assert_eq!(cdr.legs[0].cause.map(|cause| cause.status), Some(told));
+    }
+}
+
+#[test]
+fn nobody_answers_until_the_tick() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    world.advance(limits::EXTENSION_RING_MS - 1);
+    assert_eq!(world.word(call), "ringing");
+    world.advance(1);
+    let cdr = world.cdr(call);
+    assert_eq!(cdr.disposition, Disposition::NoAnswer);
+    assert_eq!(cdr.cause, Cause::NO_ANSWER);
+}
+
+#[test]
+fn reports_of_phones_and_calls_concern_one_node() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    world.leaves(call);
+    world.propose(Command::RecordingKeys { keys: Vec::new() });
+    world.propose(Command::RecordingCopies {
+        node: NodeId(1),
+        copies: Vec::new(),
+    });
+    let commands: Vec<&[u8]> = world
+        .log
+        .iter()
+        .flat_map(|(_, batch)| batch.iter().map(|one| one.command.as_slice()))
+        .collect();
+    let mut own = 0;
+    for command in commands {
+        let reports = matches!(
+            decode_command(command),
+            Some(
+                Command::Register(_)
+                    | Command::CallArrived(_)
+                    | Command::CallObserved { .. }
+                    | Command::RecordingKeys { .. }
+                    | Command::RecordingCopies { .. }
+            )
+        );
+        assert_eq!(is_proposer_local(command), reports);
+        own += usize::from(reports);
+    }
+    assert!(own >= 6, "two phones, a call and its end, and its sound");
+}
+
+#[test]
+fn calls_that_are_over_share_a_tick() {
+    let mut world = two_phones();
+    let next = |world: &World| world.state(State::next_tick).expect("something is due");
+    let call = world.call("1001", "1005");
+    let rings_until = world.now + limits::EXTENSION_RING_MS;
+    assert_eq!(next(&world).0, rings_until, "at once when it matters");
+    world.leaves(call);
+    assert!(!world.is_live(call));
+    let void = world.state(State::next_deadline).expect("it stays");
+    assert!(void.0 < rings_until);
+    assert_eq!(next(&world), void.plus(limits::TICK_LATE_MS));
+}
+
+#[test]
+fn a_caller_may_cancel() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    world.leaves(call);
+    let cdr = world.cdr(call);
+    assert_eq!(cdr.disposition, Disposition::Abandoned);
+    assert_eq!(cdr.cause, Cause::CANCELLED);
+}
+
+#[test]
+fn calls_that_lead_nowhere_are_refused_and_recorded() {
+    let table = [
+        ("1001", "7777", Cause::UNKNOWN_NUMBER, Disposition::Rejected),
+        ("1001", "1006", Cause::NOT_REGISTERED, Disposition::Failed),
+        ("1001", "0", Cause::UNKNOWN_NUMBER, Disposition::Rejected),
+    ];
+    for (from, to, cause, disposition) in table {
+        let mut world = two_phones();
+        let reply = world.invite_at(1, from, to);
+        assert_eq!(reply, Reply::CallRefused(cause), "{from} to {to}");
+        let cdrs = world.cdrs();
+        assert_eq!(cdrs.len(), 1, "{from} to {to}");
+        assert_eq!(cdrs[0].disposition, disposition, "{from} to {to}");
+        assert!(world.state(|state| state.calls.is_empty()));
+    }
+}
+
+#[test]
+fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
+    let mut world = two_phones();
+    let before = world.cdrs().len();
+    let arrived = |node: u64, epoch: u32| {
+        Command::CallArrived(strowger_model::command::CallArrived {
+            tenant: crate::harness::tenant(),
+            address: crate::harness::address(1),
+            node: strowger_model::ids::NodeId(node),
+            epoch,
+            from: crate::harness::caller("1001"),
+            to: "1005".to_string(),
+            sip_call_id: "a".to_string(),
+            remote: None,
+            called: None,
+            checkpoint: Some(b"invite".to_vec()),
+            replaces: None,
+            known_as: Vec::new(),
+            data: Default::default(),
+            is_stranger: false,
+            received_at: None,
+            source: None,
+            ack: Default::default(),
+        })
+    };
+    let row = world.state(|state| state.addresses[&crate::harness::address(1)].clone());
+    let holder = row.holder.expect("three nodes are up").0;
+    for stale in [
+        arrived(holder, row.epoch + 1),
+        arrived(holder % 3 + 1, row.epoch),
+    ] {
+        assert_eq!(world.propose(stale), Reply::Refused(Rejection::Stale));
+    }
+    assert_eq!(
+        world.cdrs().len(),
+        before,
+        "a stale sender leaves no record"
+    );
+    let known = world.propose(arrived(holder, row.epoch));
+    assert!(matches!(known, Reply::Call { .. }));
+}
+
+#[test]
+fn two_contacts_ring_and_the_first_answer_wins() {
+    let mut world = two_phones();
+    world.register("1005", "mobile", 3_600);
+    let call = world.call("1001", "1005");
+    assert_eq!(world.row(call).legs.len(), 3);
+    let (desk, mobile) = (
+        world.leg_at(call, "sip:1005@desk"),
+        world.leg_at(call, "sip:1005@mobile"),
+    );
+    world.answers(call, mobile);
+    let row = world.row(call);
+    assert_eq!(row.stage, Stage::Bridged(Bridged { far: mobile }));
+    let other = row.leg(desk).expect("it stays in the row");
+    assert_eq!(other.want, DesiredLegState::End(Cause::ELSEWHERE));
+    assert_eq!(
+        other.seen,
+        ObservedLegState::Ended,
+        "the owner has cancelled it"
+    );
+    world.leaves(call);
+    assert_eq!(world.cdr(call).legs.len(), 3);
+}
+
+#[test]
+fn crossed_answers_leave_one_bridge() {
+    let mut world = two_phones();
+    world.register("1005", "mobile", 3_600);
+    let call = world.call("1001", "1005");
+    let (desk, mobile) = (
+        world.leg_at(call, "sip:1005@desk"),
+        world.leg_at(call, "sip:1005@mobile"),
+    );
+    for leg in [desk, mobile] {
+        world.set_phase(
+            call,
+            leg,
+            strowger_model::call::reconcile::LegPhase::Proposed,
+        );
+    }
+    world.observe(call, vec![answered(desk), answered(mobile)]);
+    world.run();
+    let row = world.row(call);
+    assert_eq!(row.stage, Stage::Bridged(Bridged { far: desk }));
+    let other = row.leg(mobile).expect("it stays in the row");
+    assert_eq!(other.cause, Some(Cause::ELSEWHERE));
+    world.leaves(call);
+    assert_eq!(world.cdr(call).disposition, Disposition::Answered);
+}
+
+#[test]
+fn other_contacts_ring_on_and_the_best_refusal_counts() {
+    let mut world = two_phones();
+    world.register("1005", "mobile", 3_600);
+    let call = world.call("1001", "1005");
+    let desk = world.leg_at(call, "sip:1005@desk");
+    world.ends(call, desk, Cause::from_status(503));
+    assert_eq!(world.word(call), "ringing");
+    let mobile = world.leg_at(call, "sip:1005@mobile");
+    world.ends(call, mobile, Cause::BUSY);
+    assert_eq!(world.cdr(call).disposition, Disposition::Busy);
+}
+
+#[test]
+fn a_cancel_that_crosses_the_answer_is_no_answered_call() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    let (near, far) = (world.caller_leg(call), world.far_leg(call));
+    world.observe(call, vec![answered(far)]);
+    assert_eq!(world.word(call), "bridged");
+    world.set_phase(
+        call,
+        far,
+        strowger_model::call::reconcile::LegPhase::Proposed,
+    );
+    world.ends(call, near, Cause::CANCELLED);
+    let cdr = world.cdr(call);
+    assert_eq!(cdr.disposition, Disposition::Abandoned);
+    assert_eq!((cdr.answered_at, cdr.talk_ms), (None, 0));
+}
+
+#[test]
+fn hold_and_resume_show_and_keep_the_newest_dialog() {
+    let mut world = two_phones();
+    world.phones.insert("sip:1005@desk".into(), Phone::Answers);
+    let call = world.call("1001", "1005");
+    let near = world.caller_leg(call);
+    world.observe(call, vec![held(near, true)]);
+    assert_eq!(world.word(call), "held");
+    assert_eq!(world.row(call).legs[0].checkpoint, Some(vec![4, 5]));
+    world.observe(call, vec![held(near, false)]);
+    assert_eq!(world.word(call), "bridged");
+    let kinds: Vec<String> = world.events().into_iter().map(|event| event.kind).collect();
+    let turns = kinds
+        .iter()
+        .filter(|kind| kind.starts_with("call.h") || *kind == "call.resumed");
+    assert_eq!(turns.count(), 2, "one event for each change");
+}
+
+#[test]
+fn observations_repeated_or_late_change_nothing() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    let far = world.far_leg(call);
+    world.answers(call, far);
+    let before = world.row(call);
+    world.observe(call, vec![answered(far)]);
+    assert_eq!(world.row(call), before);
+    world.leaves(call);
+    let late = world.observe(call, vec![ended(far, Cause::NORMAL)]);
+    assert!(matches!(late, Reply::Refused(Rejection::NotFound(_))));
+    assert_eq!(world.cdrs().len(), 1);
+}
+
+#[test]
+fn an_operator_ends_a_call_in_any_stage() {
+    let stages = [
+        "ringing",
+        "bridged",
+        "held",
+        "queued",
+        "offered",
+        "announcing",
+    ];
+    for stage in stages {
+        let mut world = two_phones();
+        world.register("1002", "desk", 3_600);
+        let call = match stage {
+            "ringing" | "bridged" | "held" => world.call("1001", "1005"),
+            "queued" => world.call("1005", "4008"),
+            "offered" => {
+                world.sign_in("bob");
+                world.call("1005", "4008")
+            }
+            _ => {
+                let reply = world.invite_at(1, "1001", "*11");
+                let Reply::Call { call, .. } = reply else {
+                    panic!("not admitted: {reply:?}");
+                };
+                call
+            }
+        };
+        if matches!(stage, "bridged" | "held") {
+            let far = world.far_leg(call);
+            world.answers(call, far);
+        }
+        if stage == "held" {
+            let far = world.far_leg(call);
+            world.observe(call, vec![held(far, true)]);
+        }
+        assert_eq!(world.word(call), stage);
+        assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
+        world.run();
+        let expected = match stage {
+            "bridged" | "held" => Disposition::Answered,
+            "ringing" | "queued" | "offered" => Disposition::Abandoned,
+            _ => Disposition::Rejected,
+        };
+        assert_eq!(world.cdr(call).disposition, expected, "while {stage}");
+        let again = world.act(Action::Hangup { call });
+        assert!(matches!(again, Reply::Refused(Rejection::NotFound(_))));
+        assert!(world.state(|state| state.calls.is_empty()));
+    }
+}
+
+#[test]
+fn legs_that_never_end_do_not_keep_a_call_for_ever() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    world.act(Action::Hangup { call });
+    // The owner is dead to the world: nothing runs, only the leader ticks.
+    world.now += limits::CLEARING_MS;
+    world.propose(Command::Tick);
+    assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
+    assert!(!world.is_live(call));
+}
+
+#[test]
+fn feature_codes_change_the_agent_and_are_confirmed() {
+    use strowger_model::acd::agent::AgentState;
+    let table = [
+        ("*11", AgentState::Ready),
+        ("*13", AgentState::Paused),
+        ("*14", AgentState::Ready),
+        ("*12", AgentState::SignedOut),
+    ];
+    let mut world = two_phones();
+    for (code, state) in table {
+        let call = world.call("1001", code);
+        assert!(!world.is_live(call), "the tone has ended the call");
+        assert_eq!(world.cdr(call).disposition, Disposition::Answered);
+        assert_eq!(world.agent("amy"), state, "after {code}");
+    }
+    let reply = world.invite_at(1, "1005", "*11");
+    let Reply::Call { call, .. } = reply else {
+        panic!("not admitted: {reply:?}");
+    };
+    let Stage::Reporting(report) = world.row(call).stage else {
+        panic!("a code is answered by a report");
+    };
+    assert_eq!(report.result, ConfirmationTone::Refused);
+    assert_eq!(report.said, [ReportPhrase::NoAgent], "nobody works at 1005");
+}
+
+#[test]
+fn an_agent_who_signed_in_elsewhere_may_sign_in_at_home_again() {
+    let mut world = two_phones();
+    let extension = Some("1005".into());
+    let agent = AgentId::from("amy");
+    world.act(Action::SignIn { agent, extension });
+    world.call("1005", "*12");
+    assert_eq!(world.agent("amy").as_str(), "signed_out");
+    world.call("1001", "*11");
+    assert_eq!(world.agent("amy").as_str(), "ready");
+}
+
+#[test]
+fn a_trunk_gets_the_number_that_the_route_makes() {
+    let mut world = two_phones();
+    let call = world.call("1001", "0123456");
+    let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
+    let uri = leg.target.expect("an outgoing leg has a target").uri;
+    assert_eq!(uri, "sip:123456@127.0.0.80:5080");
+    world.answers(call, leg.id);
+    assert_eq!(world.word(call), "bridged");
+}
+
+#[test]
+fn a_public_number_reaches_an_extension_anonymously() {
+    let mut world = two_phones();
+    world.register("1008", "desk", 60);
+    let call = world.call("anonymous", "4010");
+    assert_eq!(world.word(call), "ringing");
+}
+
+#[test]
+fn a_device_at_a_fixed_address_is_rung_there() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1090");
+    world.leg_at(call, "sip:door@127.0.0.90");
+}
+
+#[test]
+fn a_phone_that_declines_leaves_the_others_ringing() {
+    for status in [486, 600, 603] {
+        let mut world = two_phones();
+        world.register("1005", "mobile", 3_600);
+        let call = world.call("1001", "1005");
+        let desk = world.leg_at(call, "sip:1005@desk");
+        world.ends(call, desk, Cause::from_status(status));
+        assert_eq!(world.word(call), "ringing", "{status} speaks for one phone");
+        let mobile = world.leg_at(call, "sip:1005@mobile");
+        world.answers(call, mobile);
+        assert_eq!(world.word(call), "bridged");
+    }
+}
+
+#[test]
+fn a_caller_who_is_declined_hears_busy() {
+    let mut world = two_phones();
+    world.register("1005", "mobile", 3_600);
+    let call = world.call("1001", "1005");
+    for (phone, status) in [("sip:1005@desk", 603), ("sip:1005@mobile", 408)] {
+        let leg = world.leg_at(call, phone);
+        world.ends(call, leg, Cause::from_status(status));
+    }
+    let cdr = world.cdr(call);
+    assert_eq!(
+        (cdr.disposition, cdr.cause),
+        (Disposition::Rejected, Cause::BUSY)
+    );
+}
+
+#[test]
+fn a_call_is_hung_up_by_its_own_tenant_only() {
+    let mut world = two_phones();
+    let call = world.call("1001", "1005");
+    let hang_up = |tenant: &str| Command::Act {
+        id: String::new(),
+        tenant: tenant.into(),
+        action: Action::Hangup { call },
+    };
+    let other = world.propose(hang_up("beta"));
+    assert!(matches!(refusal(&other), Rejection::NotFound(_)));
+    assert_eq!(world.word(call), "ringing");
+    assert_eq!(world.propose(hang_up("acme")), Reply::Done);
+    world.run();
+    assert!(!world.is_live(call));
+}
+
+#[test]
+fn caller_whom_the_node_refuses_has_not_given_up() {
+    let mut world = World::new();
+    world.register("1001", "desk", 3_600);
+    let call = world.call("1002", "1001");
+    let leg = world.caller_leg(call);
+    world.ends(call, leg, Cause::FAILURE);
+    assert_eq!(world.cdr(call).disposition, Disposition::Failed);
+}
+
+#[test]
+fn a_call_is_unconfirmed_until_its_owner_admits_it() {
+    let mut world = World::new();
+    world.invite_at(1, "1005", "4008");
+    let (_, batch) = world.log.last().expect("an entry");
+    let Some(Command::CallArrived(mut arrived)) = decode_command(&batch[0].command) else {
+        panic!("not an INVITE");
+    };
+    let received_at = Some(TimeMs(world.now));
+    (arrived.sip_call_id, arrived.received_at) = ("second".to_owned(), received_at);
+    let Reply::Call { call, .. } = world.propose(Command::CallArrived(arrived)) else {
+        panic!("the call was refused");
+    };
+    assert_eq!(world.row(call).unconfirmed_since, received_at);
+    let leg = world.row(call).legs[0].id;
+    world.observe(call, vec![Observation::Admitted { leg }]);
+    assert_eq!(world.row(call).unconfirmed_since, None);
+}
+
+#[test]
+fn only_a_waiting_caller_has_a_hangup_prompt() {
+    let mut world = World::at_work(&[]);
+    for (to, expected) in [("4008", Some(HangupPrompt::Music)), ("1002", None)] {
+        let call = world.call("1001", to);
+        let (leg, prompt) = (world.row(call).legs[0].id, HangupPrompt::Music);
+        world.observe(call, vec![Observation::HungUpDuring { leg, prompt }]);
+        world.leaves(call);
+        assert_eq!(world.cdr(call).hangup_prompt, expected, "{to}");
+    }
+}
+
+#[test]
+fn an_ami_user_event_stays_out_of_the_event_log() {
+    let mut world = World::new();
+    let before = world.events().len();
+    let headers = vec![("UserEvent".to_owned(), "ScreenPop".to_owned())];
+    assert_eq!(world.act(Action::UserEvent(headers)), Reply::Done);
+    assert_eq!(world.events().len(), before);
+}

@@ -1,0 +1,137 @@
+//! Phones hear what holds after a feature code: an agent needs no screen.
+
+use strowger_model::call::ConfirmationTone;
+use strowger_model::call::stage::Stage;
+use strowger_model::command::Reply;
+use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
+use strowger_model::ivr::speech::Language;
+use strowger_model::site::{OutcomeRule, PauseSpec};
+
+use crate::harness::{World, agent_key, site, tenant};
+
+/// Amy works at 1001, and may pause for lunch. Her queue wants one of two outcomes, and speaks Chinese.
+fn world() -> World {
+    let mut site = site();
+    site.pauses = vec![PauseSpec {
+        reason: "lunch".to_string(),
+        limit_ms: None,
+        productive: false,
+    }];
+    site.workplace.outcomes = vec!["order".to_string(), "complaint/late".to_string()];
+    for queue in site.queues.values_mut() {
+        queue.outcome = OutcomeRule::Forced;
+        queue.treatment.language = Language::Zh;
+    }
+    let mut world = World::with_site(site);
+    world.register("1001", "desk", 3_600);
+    world
+}
+
+/// The report that Amy's phone gets after a code.
+fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
+    let reply = world.invite_at(1, "1001", code);
+    let Reply::Call { call, .. } = reply else {
+        panic!("{code}: {reply:?}");
+    };
+    let stage = world.row(call).stage;
+    world.run();
+    assert!(!world.is_live(call), "{code} ends behind the words");
+    match stage {
+        Stage::Reporting(report) => report,
+        other => panic!("{code}: {other:?}"),
+    }
+}
+
+fn name(text: &str, place: u16) -> ReportPhrase {
+    ReportPhrase::Name {
+        text: text.to_string(),
+        place,
+    }
+}
+
+#[test]
+fn codes_say_what_holds_now() {
+    let mut world = world();
+    let table = [
+        (
+            "*14",
+            false,
+            vec![ReportPhrase::Refused, ReportPhrase::SignedOut],
+        ),
+        ("*11", true, vec![ReportPhrase::Ready]),
+        ("*13", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
+        ("*19", true, vec![ReportPhrase::Paused, name("lunch", 1)]),
+        (
+            "*132",
+            false,
+            vec![
+                ReportPhrase::Refused,
+                ReportPhrase::Paused,
+                name("lunch", 1),
+            ],
+        ),
+        ("*14", true, vec![ReportPhrase::Ready]),
+        ("*17", false, vec![ReportPhrase::NoLastCaller]),
+        ("*18", true, vec![ReportPhrase::HelpCalled]),
+        ("*78", true, vec![ReportPhrase::Silent]),
+        (
+            "*711002",
+            true,
+            vec![
+                ReportPhrase::ForwardsTo,
+                ReportPhrase::Digits("1002".to_string()),
+            ],
+        ),
+        ("*71777", false, vec![ReportPhrase::Refused]),
+        ("*70", true, vec![ReportPhrase::ForwardsEnded]),
+        ("*12", true, vec![ReportPhrase::SignedOut]),
+    ];
+    for (code, is_done, said) in table {
+        let report = dials(&mut world, code);
+        let result = match is_done {
+            true => ConfirmationTone::Done,
+            false => ConfirmationTone::Refused,
+        };
+        assert_eq!((report.result, report.said), (result, said), "{code}");
+        assert_eq!(report.language, Language::Zh);
+    }
+}
+
+#[test]
+fn phone_alone_leads_through_wrap_up() {
+    let mut world = world();
+    dials(&mut world, "*11");
+    let call = world.call("+861062345678", "4008");
+    world.agent_answers(call);
+    world.advance(10_000);
+    world.leaves(call);
+    let amy = world.state(|state| state.agents[&agent_key("amy")].workplace.last.clone());
+    assert_eq!(
+        amy.map(|last| last.number),
+        Some("+861062345678".to_string())
+    );
+    let station = (tenant(), "1001".into());
+    let again = world.state(|state| state.last_caller(&station).map(str::to_string));
+    assert_eq!(again.as_deref(), Some("+861062345678"), "*17 calls there");
+
+    let wrap_up = [ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome];
+    assert_eq!(dials(&mut world, "*19").said, wrap_up);
+    let refused = dials(&mut world, "*14").said;
+    assert_eq!(
+        refused,
+        [
+            ReportPhrase::Refused,
+            ReportPhrase::WrapUp,
+            ReportPhrase::ChooseOutcome
+        ]
+    );
+    let chosen = dials(&mut world, "*162").said;
+    let late = name("complaint, late", 2);
+    assert_eq!(chosen, [ReportPhrase::Outcome, late, ReportPhrase::WrapUp]);
+    let waiting = world.call("+861062345679", "4008");
+    assert!(world.row(waiting).is_waiting());
+    let said = dials(&mut world, "*19").said;
+    assert_eq!(said, [ReportPhrase::Waiting(1), ReportPhrase::WrapUp]);
+    assert_eq!(dials(&mut world, "*14").said, [ReportPhrase::Ready]);
+    assert_eq!(world.offered_to(waiting).as_deref(), Some("amy"));
+}

@@ -1,0 +1,132 @@
+//! Records of an older and of a newer program: one lacks a field that this program knows, the
+//! other has fields that it does not know. Both are read right.
+//!
+//! The records are changed with another reader of MessagePack.
+
+use std::sync::Arc;
+
+use rmpv::Value;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_model::call::CallRow;
+use strowger_model::command::{Command, SiteApply};
+use strowger_model::encoding::{decode_row, encode_row};
+use strowger_model::ids::QueueName;
+use strowger_model::site::Site;
+
+use crate::harness::{World, site};
+
+fn decoded(bytes: &[u8]) -> Value {
+    let mut rest = bytes;
+    let value = rmpv::decode::read_value(&mut rest).expect("MessagePack");
+    assert!(rest.is_empty(), "all of it");
+    value
+}
+
+/// The fields of the record at `path`, below the fields of the whole.
+fn fields<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Vec<(Value, Value)> {
+    match (value, path) {
+        (Value::Map(fields), []) => fields,
+        (Value::Array(items), _) => fields(items.last_mut().expect("an item"), path),
+        (Value::Map(inner), [name, rest @ ..]) => {
+            let found = inner.iter_mut().find(|(key, _)| key.as_str() == Some(name));
+            let (_, value) = found.unwrap_or_else(|| panic!("no field {name}"));
+            fields(value, rest)
+        }
+        (other, _) => panic!("no record: {other}"),
+    }
+}
+
+/// Reads `record` after its encoded form was changed.
+fn changed<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut Value)) -> T {
+    let before = encode_row(record);
+    let mut value = decoded(&before);
+    change(&mut value);
+    let mut bytes = Vec::new();
+    rmpv::encode::write_value(&mut bytes, &value).expect("into memory");
+    assert_ne!(bytes, before);
+    decode_row(&bytes).expect("still a record of its type")
+}
+
+/// Adds what a newer program could have added: a number, a text, and a record with lists.
+fn add_unknown(fields: &mut Vec<(Value, Value)>) {
+    let record = Value::Map(vec![
+        ("list".into(), Value::Array(vec![1.into(), Value::Nil])),
+        ("bytes".into(), Value::Binary(vec![0; 300])),
+    ]);
+    fields.insert(0, ("first_of_all".into(), 7.into()));
+    fields.push(("colour".into(), "blue".into()));
+    fields.push(("more".into(), record));
+}
+
+fn remove(fields: &mut Vec<(Value, Value)>, name: &str) {
+    let before = fields.len();
+    fields.retain(|(key, _)| key.as_str() != Some(name));
+    assert_eq!(fields.len() + 1, before, "{name} was there");
+}
+
+fn waiting_call() -> CallRow {
+    let mut world = World::new();
+    world.invite_at(1, "1001", "4008");
+    world.row(world.arrived[0])
+}
+
+#[test]
+fn unknown_fields_of_a_call_are_passed_over() {
+    let row = waiting_call();
+    let read = changed(&row, |row| {
+        add_unknown(fields(row, &[]));
+        add_unknown(fields(row, &["from"]));
+        add_unknown(fields(row, &["legs"]));
+    });
+    assert_eq!(read, row);
+}
+
+#[test]
+fn a_missing_field_of_a_call_has_its_default() {
+    let mut row = waiting_call();
+    let read = changed(&row, |row| {
+        remove(fields(row, &[]), "greeting");
+        remove(fields(row, &["visit"]), "music");
+    });
+    assert!(row.greeting.take().is_some());
+    let visit = row.visit.as_mut().expect("it waits");
+    assert!(visit.music.take().is_some());
+    assert_eq!(read, row);
+}
+
+fn apply_site() -> SiteApply {
+    SiteApply {
+        site: Arc::new(site()),
+        text: "[tenant]".to_owned(),
+        base: 0,
+        secrets: vec![("1001".into(), vec![200; 40])],
+        times: Vec::new(),
+    }
+}
+
+#[test]
+fn commands_and_the_site_may_have_other_fields() {
+    let apply = apply_site();
+    let command = Command::SiteApply(apply.clone());
+    let read = changed(&command, |command| {
+        add_unknown(fields(command, &["SiteApply"]));
+        add_unknown(fields(command, &["SiteApply", "site"]));
+        add_unknown(fields(command, &["SiteApply", "site", "queues", "sales"]));
+        add_unknown(fields(command, &["SiteApply", "site", "agents", "amy"]));
+        remove(fields(command, &["SiteApply", "site"]), "music");
+        remove(
+            fields(command, &["SiteApply", "site", "queues", "sales"]),
+            "music",
+        );
+    });
+    let mut without: Site = (*apply.site).clone();
+    without.music = None;
+    let sales = without.queues.get_mut(&QueueName::from("sales"));
+    sales.expect("a queue").music = None;
+    let expected = Command::SiteApply(SiteApply {
+        site: Arc::new(without),
+        ..apply_site()
+    });
+    assert_eq!(read, expected);
+}

@@ -1,0 +1,136 @@
+//! Sorting customers with formulas, as long as it takes for a million of them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use strowger_model::crm::formula::{Date, Formula, FormulaSource, Number, Value, ZonedClock};
+use strowger_model::time::TimeMs;
+
+/// The afternoon of 2026-09-21.
+const NOW: TimeMs = TimeMs(1_790_000_000_000);
+
+/// Five usual formulas.
+const FORMULAS: [&str; 5] = [
+    r#"tier == "gold" and days_since(last_purchase) > 365 or region in ["Berlin", "Bonn", "Essen"]"#,
+    r#"count(contact, outcome == "complaint" and age < 90 days) >= 2"#,
+    "sum(purchase.price) / max(count(purchase), 1)",
+    r#"last(purchase.product) contains "machine" and last_purchase + 2 years < today + 30 days"#,
+    r#"if sum(purchase.price, age < 1 year) > 500 then 3 else if tier == "silver" then 2 else 1"#,
+];
+
+/// A customer or a record as rows have them: with texts.
+struct Texts {
+    happened: Option<Date>,
+    fields: BTreeMap<&'static str, String>,
+    records: BTreeMap<&'static str, Vec<Texts>>,
+}
+
+impl FormulaSource for Texts {
+    fn field(&self, name: &str) -> Value<'_> {
+        let Some(text) = self.fields.get(name) else {
+            return Value::Missing;
+        };
+        match name {
+            "last_purchase" => Date::parse(text).map_or(Value::Missing, Value::Date),
+            "price" => Number::parse(text).map_or(Value::Missing, Value::Number),
+            _ => Value::Text(Cow::Borrowed(text)),
+        }
+    }
+
+    fn occurred_at(&self) -> Option<Date> {
+        self.happened
+    }
+
+    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource)) {
+        let records = self.records.get(kind).into_iter().flatten();
+        records.take(most).for_each(|record| take(record));
+    }
+}
+
+/// A record that happened so many days ago.
+fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> Texts {
+    Texts {
+        happened: Some(Date::Time(NOW.before(days_ago * 86_400_000))),
+        fields: BTreeMap::from(fields),
+        records: BTreeMap::new(),
+    }
+}
+
+/// One of many customers, who differ in everything.
+fn customer(number: u64) -> Texts {
+    let one_of = |texts: &[&str]| {
+        let count = u64::try_from(texts.len()).expect("a few");
+        let place = usize::try_from(number % count).expect("a few");
+        texts[place].to_owned()
+    };
+    let purchases = (0..number % 6).map(|nth| {
+        let product = one_of(&["washing machine", "fridge", "lamp"]);
+        let price = format!("{}.{}", 20 + number % 700, nth * 10);
+        record(nth * 200, [("product", product), ("price", price)])
+    });
+    let contacts = (0..number % 9).map(|nth| {
+        let outcome = one_of(&["complaint", "enquiry"]);
+        record(
+            nth * 25,
+            [("outcome", outcome), ("agent", "a1001".to_owned())],
+        )
+    });
+    Texts {
+        happened: None,
+        fields: BTreeMap::from([
+            ("tier", one_of(&["gold", "silver", "basic", "basic"])),
+            (
+                "region",
+                one_of(&["Berlin", "Kiel", "Ulm", "Trier", "Bremen"]),
+            ),
+            (
+                "last_purchase",
+                format!("202{}-0{}-15", number % 7, 1 + number % 9),
+            ),
+        ]),
+        records: BTreeMap::from([
+            ("purchase", purchases.collect()),
+            ("contact", contacts.collect()),
+        ]),
+    }
+}
+
+/// Works out the five formulas for so many customers; returns how often each gave something.
+fn sort(count: u64) -> [u64; 5] {
+    let formulas = FORMULAS.map(|text| Formula::parse(text).expect(text));
+    let clock = ZonedClock::utc(NOW);
+    // The rows of real customers are read anew, which is not what is measured here.
+    let customers: Vec<Texts> = (0..1_000).map(customer).collect();
+    let mut found = [0; 5];
+    for customer in customers
+        .iter()
+        .cycle()
+        .zip(0..count)
+        .map(|(customer, _)| customer)
+    {
+        for (formula, found) in formulas.iter().zip(&mut found) {
+            let value = formula.eval(customer, &clock);
+            let is_something = !matches!(value, Value::Missing | Value::YesNo(false));
+            *found += u64::from(is_something);
+        }
+    }
+    found
+}
+
+#[test]
+fn customers_are_sorted_alike_each_time() {
+    let found = sort(1_000);
+    assert_eq!(found, sort(1_000));
+    assert!(found.iter().all(|count| *count > 0), "{found:?}");
+}
+
+#[test]
+#[ignore = "make test-long PART=core"]
+fn a_million_customers_are_sorted_within_a_minute() {
+    let begun = Instant::now();
+    let found = sort(1_000_000);
+    let seconds = begun.elapsed().as_secs_f64();
+    println!("five formulas for a million customers: {seconds:.1} s, {found:?}");
+    assert!(seconds < 60.0, "{seconds:.1} s");
+}

@@ -1,0 +1,275 @@
+//! Ring groups: who rings when, who is passed over, and where calls go that nobody answers.
+
+use strowger_model::call::{Cause, Disposition, LegRole};
+use strowger_model::command::{Action, Command, PhoneProbeResult, Reply};
+use strowger_model::ids::{CallId, Extension, GroupName, QueueName};
+use strowger_model::limits;
+use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
+use strowger_model::pbx::phone::PhoneName;
+use strowger_model::site::{NumberSpec, RingGroupSpec, RingOrder, Site, Target, find_group_loop};
+
+use crate::harness::{Phone, World, forwards, site, tenant};
+
+/// The group `office` at 600: 1002, 1003, 1004.
+fn group(ring: RingOrder, otherwise: Option<Target>) -> Site {
+    let mut site = site();
+    let members = ["1002", "1003", "1004"].map(Extension::from);
+    let spec = RingGroupSpec {
+        members: members.to_vec(),
+        ring,
+        ring_ms: 10_000,
+        otherwise,
+        ..RingGroupSpec::default()
+    };
+    let name = GroupName::from("office");
+    site.ring_groups.insert(name.clone(), spec);
+    let number = NumberSpec {
+        target: Target::Group(name),
+        public: true,
+        greeting: None,
+        hours: None,
+        record: None,
+        alerting: Default::default(),
+    };
+    site.numbers.insert("600".to_owned(), number);
+    site
+}
+
+fn phones(site: Site) -> World {
+    let mut world = World::with_site(site);
+    for extension in ["1001", "1002", "1003", "1004", "1005"] {
+        world.register(extension, "desk", 3_600);
+    }
+    world
+}
+
+/// The extensions whose phones ring.
+fn rings(world: &World, call: CallId) -> Vec<String> {
+    let row = world.row(call);
+    let legs = row.legs.iter().skip(1).filter(|leg| leg.is_live());
+    let names = legs.filter_map(|leg| match &leg.role {
+        LegRole::Extension(extension) => Some(extension.to_string()),
+        _ => None,
+    });
+    names.collect()
+}
+
+fn extension(number: &str) -> Option<Target> {
+    Some(Target::Extension(Extension::from(number)))
+}
+
+#[test]
+fn all_members_ring_and_the_first_answer_wins() {
+    let mut world = phones(group(RingOrder::All, None));
+    let call = world.call("+4930555", "600");
+    assert_eq!(rings(&world, call), ["1002", "1003", "1004"]);
+    let leg = world.leg_at(call, "sip:1003@desk");
+    world.answers(call, leg);
+    assert_eq!(world.word(call), "bridged");
+    assert_eq!(rings(&world, call), ["1003"]);
+    world.leaves(call);
+    assert_eq!(world.cdr(call).disposition, Disposition::Answered);
+}
+
+#[test]
+fn phone_that_may_be_off_rings_beside_the_next_one() {
+    let mut site = group(RingOrder::InTurn, None);
+    for spec in site.extensions.values_mut() {
+        spec.qualify_s = None;
+    }
+    let mut world = phones(site);
+    for answers_call in [true, false] {
+        let call = world.call("1001", "600");
+        let leg = world.leg_at(call, "sip:1002@desk");
+        world.ends(call, leg, Cause::SILENCE);
+        assert_eq!(rings(&world, call), ["1003"]);
+        world.leaves(call);
+
+        let call = world.call("1001", "600");
+        let both = ["1002", "1003"];
+        assert_eq!(rings(&world, call), both, "nobody waits for it alone");
+        if answers_call {
+            let leg = world.leg_at(call, "sip:1002@desk");
+            world.answers(call, leg);
+        } else {
+            let heard = world.propose(Command::PhoneSeen(PhoneProbeResult {
+                tenant: tenant(),
+                phone: PhoneName::Extension(Extension::from("1002")),
+                failed: None,
+                contact: Some("sip:1002@desk".to_owned()),
+            }));
+            assert_eq!(heard, Reply::Done);
+        }
+        world.leaves(call);
+        let call = world.call("1001", "600");
+        assert_eq!(rings(&world, call), ["1002"], "it was heard");
+        world.leaves(call);
+    }
+}
+
+#[test]
+fn members_ring_in_turn_until_the_call_goes_on() {
+    let mut world = phones(group(RingOrder::InTurn, extension("1005")));
+    let call = world.call("1001", "600");
+    for member in ["1002", "1003"] {
+        assert_eq!(rings(&world, call), [member]);
+        world.advance(10_000);
+    }
+    // A member who declines makes room for what comes next at once.
+    assert_eq!(rings(&world, call), ["1004"]);
+    let leg = world.leg_at(call, "sip:1004@desk");
+    world.ends(call, leg, Cause::BUSY);
+    assert_eq!(rings(&world, call), ["1005"]);
+    let leg = world.leg_at(call, "sip:1005@desk");
+    world.answers(call, leg);
+    assert_eq!(world.word(call), "bridged");
+}
+
+#[test]
+fn call_ends_when_nobody_answers_and_nothing_follows() {
+    let mut world = phones(group(RingOrder::All, None));
+    let call = world.call("1001", "600");
+    world.advance(10_000);
+    let cdr = world.cdr(call);
+    assert_eq!(
+        (cdr.disposition, cdr.cause.status),
+        (Disposition::NoAnswer, 480)
+    );
+}
+
+#[test]
+fn members_who_are_away_are_passed_over() {
+    let mut world = phones(group(RingOrder::All, None));
+    let forward = |when, to: &str| ForwardRequest {
+        changes: vec![ForwardChange {
+            when,
+            to: Some(to.to_owned()),
+        }],
+        ..ForwardRequest::default()
+    };
+    world.act(Action::Forward {
+        extension: Extension::from("1002"),
+        wish: forward(ForwardWhen::Always, "1005"),
+    });
+    world.act(Action::DoNotDisturb {
+        extension: Extension::from("1003"),
+        on: true,
+    });
+    // This forward does not concern the group.
+    world.act(Action::Forward {
+        extension: Extension::from("1004"),
+        wish: forward(ForwardWhen::Busy, "1005"),
+    });
+    let call = world.call("1001", "600");
+    assert_eq!(rings(&world, call), ["1004"]);
+    let leg = world.leg_at(call, "sip:1004@desk");
+    world.observe(call, vec![forwards(leg, &["1005"])]);
+    world.run();
+    assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
+    // The member who calls does not ring, and nobody else is left.
+    let alone = world.invite_at(1, "1004", "600");
+    assert_eq!(alone, Reply::CallRefused(Cause::NO_ANSWER));
+}
+
+#[test]
+fn a_queue_follows_the_group() {
+    let queue = Target::Queue(QueueName::from("support"));
+    let mut world = phones(group(RingOrder::All, Some(queue)));
+    world.sign_in("amy");
+    for member in ["1002", "1003", "1004"] {
+        let uri = format!("sip:{member}@desk");
+        world.phones.insert(uri, Phone::Refuses(486));
+    }
+    let call = world.call("+4930555", "600");
+    assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
+}
+
+#[test]
+fn a_forward_leads_to_a_group_and_names_the_forwarder() {
+    let mut world = phones(group(RingOrder::All, None));
+    let change = ForwardChange {
+        when: ForwardWhen::Always,
+        to: Some("600".to_owned()),
+    };
+    let wish = ForwardRequest {
+        changes: vec![change],
+        ..ForwardRequest::default()
+    };
+    let extension = Extension::from("1005");
+    assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
+    let call = world.call("1001", "1005");
+    assert_eq!(rings(&world, call).len(), 3);
+    world.leaves(call);
+    let segments = world.cdr(call).segments;
+    let by = |one: &strowger_model::call::segment::Segment| {
+        one.forwarded_by == [Extension::from("1005")]
+    };
+    assert!(segments.iter().all(by), "{segments:#?}");
+}
+
+#[test]
+fn the_turn_of_a_group_outlives_its_node() {
+    let mut world = phones(group(RingOrder::InTurn, None));
+    let call = world.call("1001", "600");
+    world.advance(10_000);
+    assert_eq!(rings(&world, call), ["1003"]);
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.reconcile();
+    assert_eq!(rings(&world, call), ["1003"]);
+    world.advance(10_000);
+    assert_eq!(rings(&world, call), ["1004"]);
+    world.advance(10_000);
+    assert!(!world.is_live(call));
+}
+
+#[test]
+fn next_member_rings_when_a_phone_is_gone_with_its_node() {
+    let mut world = phones(group(RingOrder::InTurn, None));
+    let call = world.call("1001", "600");
+    world.register("1002", "desk", 0);
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.reconcile();
+    assert_eq!(rings(&world, call), ["1003"]);
+}
+
+#[test]
+fn a_forward_to_a_group_without_anybody_lets_the_phone_ring_on() {
+    let mut world = World::with_site(group(RingOrder::All, extension("1008")));
+    for extension in ["1001", "1005"] {
+        world.register(extension, "desk", 3_600);
+    }
+    let change = ForwardChange {
+        when: ForwardWhen::NoAnswer,
+        to: Some("600".to_owned()),
+    };
+    let wish = ForwardRequest {
+        changes: vec![change],
+        ..ForwardRequest::default()
+    };
+    let extension = Extension::from("1005");
+    assert_eq!(world.act(Action::Forward { extension, wish }), Reply::Done);
+    let call = world.call("1001", "1005");
+    world.advance(limits::EXTENSION_RING_MS - 1);
+    assert_eq!(rings(&world, call), ["1005"]);
+    world.advance(1);
+    assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
+}
+
+#[test]
+fn groups_that_lead_round_are_found() {
+    let mut site = group(RingOrder::All, None);
+    let mut lead = |from: &str, to: &str| {
+        let spec = RingGroupSpec {
+            otherwise: Some(Target::Group(GroupName::from(to))),
+            ..RingGroupSpec::default()
+        };
+        site.ring_groups.insert(GroupName::from(from), spec);
+        find_group_loop(&site.ring_groups)
+    };
+    assert_eq!(lead("a", "office"), None);
+    assert_eq!(lead("b", "a"), None);
+    let way = lead("a", "b").expect("a and b lead to each other");
+    assert_eq!(way.len(), limits::RING_GROUPS_PER_CALL + 1);
+}

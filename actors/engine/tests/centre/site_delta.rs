@@ -1,0 +1,112 @@
+//! Site changes that are committed as deltas, and those that keep the ACD pools.
+
+use std::sync::Arc;
+
+use strowger_model::command::codec::encode_command;
+use strowger_model::command::{Command, Rejection, Reply, SiteApply, SiteDelta};
+use strowger_model::site::Site;
+use strowger_model::site::row::SiteRow;
+
+use crate::harness::{World, tenant};
+
+fn active(world: &World) -> Arc<SiteRow> {
+    world.state(|state| Arc::clone(&state.sites[&tenant()]))
+}
+
+fn edited(world: &World, text: &str, edit: impl FnOnce(&mut Site)) -> SiteApply {
+    let base = active(world);
+    let mut site = Site::clone(&base.site);
+    edit(&mut site);
+    SiteApply {
+        site: site.into(),
+        text: text.to_owned(),
+        base: base.version,
+        secrets: Vec::new(),
+        times: Vec::new(),
+    }
+}
+
+fn delta(world: &World, apply: SiteApply) -> Command {
+    Command::SiteDelta(Box::new(SiteDelta::new(&active(world), apply)))
+}
+
+#[test]
+fn a_delta_writes_the_same_rows_as_the_whole_site() {
+    let [mut whole, mut reduced] = [World::new(), World::new()];
+    let apply = edited(&whole, "next", |site| {
+        let dan = site.agents.remove(&"dan".into()).expect("an agent");
+        site.agents.insert("don".into(), dan);
+        site.queues.remove(&"sales".into());
+        for agent in site.agents.values_mut() {
+            agent.queues = ["support".into()].into();
+        }
+        site.numbers.remove("4009");
+        site.extensions.remove(&"1007".into());
+        site.records_days = 90;
+    });
+    assert_eq!(
+        reduced.propose(delta(&reduced, apply.clone())),
+        Reply::Site { version: 2 }
+    );
+    whole.propose(Command::SiteApply(apply));
+    assert_eq!(active(&reduced), active(&whole));
+    assert_eq!(
+        reduced.state(|state| state.meta.hash),
+        whole.state(|state| state.meta.hash)
+    );
+}
+
+#[test]
+fn a_delta_restores_any_text() {
+    let mut world = World::new();
+    // Prefix and suffix overlap, and characters share their first or last byte.
+    for text in ["aa", "aaa", "a", "a", "", "xäy", "xöy", "xĶy", "客服"] {
+        world.propose(delta(&world, edited(&world, text, |_| {})));
+        assert_eq!(active(&world).text, text);
+    }
+}
+
+#[test]
+fn a_delta_of_a_replaced_version_is_stale() {
+    let mut world = World::new();
+    let [first, second] = ["one", "two"].map(|text| delta(&world, edited(&world, text, |_| {})));
+    assert_eq!(world.propose(first), Reply::Site { version: 2 });
+    assert_eq!(world.propose(second), Reply::Refused(Rejection::Stale));
+}
+
+#[test]
+fn a_delta_does_not_grow_with_the_site() {
+    let [small, large] = [10, 200].map(|agents| {
+        let (mut world, text) = (World::new(), "[[agent]]\n".repeat(agents));
+        world.propose(Command::SiteApply(edited(&world, &text, |site| {
+            let eve = site.agents[&"eve".into()].clone();
+            site.agents
+                .extend((0..agents).map(|n| (format!("a{n}").into(), eve.clone())));
+        })));
+        let apply = edited(&world, &format!("#\n{text}"), |site| site.records_days = 90);
+        encode_command(&delta(&world, apply)).len()
+    });
+    assert_eq!(small, large);
+}
+
+#[test]
+fn kept_pools_rank_waiting_callers_by_the_new_weights() {
+    for heavy in ["support", "sales"] {
+        let mut world = World::new();
+        let calls = [
+            ("support", world.call("1005", "4008")),
+            ("sales", world.call("1006", "4009")),
+        ];
+        world.run();
+        world.advance(10_000);
+        let apply = edited(&world, "text", |site| {
+            site.queues.get_mut(&heavy.into()).expect("a queue").weight = 1_000;
+        });
+        world.propose(delta(&world, apply));
+        world.register("1001", "desk", 3_600);
+        world.sign_in("amy");
+        for (queue, call) in calls {
+            assert_eq!(world.offered_to(call).is_some(), queue == heavy, "{queue}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Callers who gave up in a queue, and with whom nobody has talked since.
+
+use std::fmt::Display;
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::Caller;
+use crate::ids::{CallId, ClientName, CustomerId, QueueName, TenantId};
+use crate::time::TimeMs;
+
+/// Digits at the end of two numbers that must be alike if one has a prefix that the other lacks.
+const DIGITS_ALIKE_MIN: usize = 7;
+
+/// A caller who gave up once or several times. There is one row for each customer and client company.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "UnreachedRow")]
+pub struct AbandonedCallerRow {
+    /// The first call in which the caller gave up. Its id names the row.
+    pub id: CallId,
+    /// The caller's tenant.
+    pub tenant: TenantId,
+    /// The queue in which the caller gave up last.
+    pub queue: QueueName,
+    /// The caller, as known in the last of these calls.
+    pub from: Caller,
+    /// The number that the caller had dialled. It is shown when the exchange calls back.
+    pub to: String,
+    /// The customer's record, if known.
+    pub customer: Option<CustomerId>,
+    /// The client company that was called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// How often the caller gave up.
+    pub times: u32,
+    /// How long the caller waited in all these calls together, ms.
+    pub waited_ms: u64,
+    /// When the caller gave up first.
+    pub since: TimeMs,
+    /// When the caller gave up last.
+    pub last_at: TimeMs,
+    /// The latest abandoned call of a repeat caller.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub last_call: Option<CallId>,
+}
+
+impl AbandonedCallerRow {
+    /// True if a talk in a call of this client company and queue reaches the caller. Calls that the house
+    /// begins belong to no client company, and reach the caller for each.
+    pub fn is_resolved_by(&self, client: Option<&ClientName>, queue: Option<&QueueName>) -> bool {
+        client.is_none() || self.client.as_ref() == client || Some(&self.queue) == queue
+    }
+
+    /// True if this customer, or somebody at one of these numbers, is the caller.
+    pub fn matches_caller(&self, customer: Option<&CustomerId>, numbers: &[String]) -> bool {
+        let is_customer = customer.is_some() && self.customer.as_ref() == customer;
+        is_customer || numbers.iter().any(|number| self.has_number(number))
+    }
+
+    fn has_number(&self, number: &str) -> bool {
+        if !number.ends_with(|last: char| last.is_ascii_digit()) {
+            // A name, such as an agent's, matches no E.164 number, so none needs formatting.
+            return is_same_number(&self.from.number, number);
+        }
+        // Each call that ends is compared with all rows: most of them differ in the last digits.
+        may_be_same(&self.from.number, number)
+            && (are_same(&self.from.number, number)
+                || self
+                    .from
+                    .e164
+                    .is_some_and(|own| are_same(&own.to_string(), number)))
+    }
+
+    /// The answer to a request about a caller who has no row, or none that the reader may see.
+    pub fn not_found_message(id: impl Display) -> String {
+        format!("caller {id} who gave up: perhaps somebody has talked since")
+    }
+}
+
+/// True if two texts mean one number, however each of them was dialled.
+pub fn is_same_number(one: &str, other: &str) -> bool {
+    may_be_same(one, other) && are_same(one, other)
+}
+
+/// False if the last digits show that two texts are not one number.
+fn may_be_same(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|number| {
+        let digits = number.bytes().rev().filter(u8::is_ascii_digit);
+        digits.take(DIGITS_ALIKE_MIN)
+    });
+    one.zip(other).all(|(one, other)| one == other)
+}
+
+/// True if two texts mean one number, as far as that shows without the rules of a country: `+861062345678`
+/// is also dialled as `01062345678`, or as `901062345678` behind the digit for a line.
+fn are_same(one: &str, other: &str) -> bool {
+    if one == other {
+        return !one.is_empty();
+    }
+    match (one.strip_prefix('+'), other.strip_prefix('+')) {
+        (Some(_), Some(_)) => false,
+        (Some(complete), None) => is_dialled(complete, other),
+        (None, Some(complete)) => is_dialled(complete, one),
+        (None, None) => ends_with(one, other) || ends_with(other, one),
+    }
+}
+
+/// True if `dialled` leads to the number with the digits `complete`, which begin with the country code.
+fn is_dialled(complete: &str, dialled: &str) -> bool {
+    // Inside the country, a 0 stands for its code of one to three digits.
+    let national = (1..=3).filter_map(|country| complete.get(country..));
+    let mut national = national.filter(|digits| digits.len() >= DIGITS_ALIKE_MIN);
+    ends_with(complete, dialled)
+        || ends_with(dialled, complete)
+        || national.any(|digits| {
+            let before = dialled.strip_suffix(digits);
+            before.is_some_and(|before| before.ends_with('0'))
+        })
+}
+
+fn ends_with(long: &str, short: &str) -> bool {
+    let short = short.trim_start_matches('0');
+    short.len() >= DIGITS_ALIKE_MIN && long.ends_with(short)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn number_is_the_same_however_it_was_dialled() {
+        for (one, other, is_same) in [
+            ("+861062345678", "01062345678", true),
+            ("+861062345678", "901062345678", true),
+            ("+861062345678", "62345678", true),
+            ("+861062345678", "00861062345678", true),
+            ("+861062345678", "01062345679", false),
+            ("+861062345678", "+861162345678", false),
+            ("+12025550100", "2125550100", false),
+            ("01062345678", "901062345678", true),
+            ("1005", "1005", true),
+            ("1005", "91005", false),
+            ("", "", false),
+        ] {
+            assert_eq!(are_same(one, other), is_same, "{one} {other}");
+            assert_eq!(are_same(other, one), is_same, "{other} {one}");
+            assert!(may_be_same(one, other) || !is_same, "{one} {other}");
+        }
+    }
+}

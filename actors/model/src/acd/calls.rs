@@ -1,0 +1,55 @@
+//! ACD: the methods of a call's rows that this domain uses.
+
+use crate::call::{CallRow, Cause, LegRole, LegRow};
+use crate::ids::{AgentId, LegId, QueueName};
+use crate::time::TimeMs;
+
+impl CallRow {
+    /// The queue whose agent was the last to pass the caller on.
+    pub fn transferred_from_queue(&self) -> Option<&QueueName> {
+        let talks = self.transfers.iter().rev();
+        let mut talks = talks.filter_map(|one| one.talk.as_ref());
+        talks.find_map(|talk| talk.queue.as_ref())
+    }
+}
+
+/// An agent holds the caller of a queue.
+pub struct AgentHold<'c> {
+    pub leg: LegId,
+    pub agent: &'c AgentId,
+    pub since: TimeMs,
+}
+
+impl CallRow {
+    pub fn agent_hold(&self) -> Option<AgentHold<'_>> {
+        let since = self.held_since.filter(|_| self.whisper_leg().is_none())?;
+        let mut held = self.connected_legs().filter(|leg| leg.held);
+        held.find_map(|leg| match &leg.role {
+            LegRole::Agent(agent) => Some(AgentHold {
+                leg: leg.id,
+                agent,
+                since,
+            }),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Trunk(..)
+            | LegRole::Supervisor(_) => None,
+        })
+    }
+}
+
+impl Cause {
+    /// The extension has as many calls in queues as it may (Q.850: service or option not available).
+    pub const QUEUED: Self = Self {
+        status: 403,
+        q850: 63,
+    };
+}
+
+impl CallRow {
+    /// True for the customer's leg in a queue or campaign call.
+    pub fn is_acd_customer(&self, leg: &LegRow) -> bool {
+        let is_acd = self.task.is_some() || self.attribution().queue().is_some();
+        is_acd && (self.is_queue_caller(leg) || matches!(leg.role, LegRole::Trunk(..)))
+    }
+}

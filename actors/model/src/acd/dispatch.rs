@@ -1,0 +1,501 @@
+//! The agents who could serve each caller, kept ready so that one event touches only the queues it
+//! concerns. For each queue and each step of its rule: the agents who may serve, those of them who
+//! are at work and who are ready, and the callers who seek one.
+//!
+//! Everything here is derived from rows, so a restart builds the same again. Nothing is decided
+//! here: the orders are in [`crate::acd::assignment`].
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use super::agent::AgentRow;
+use super::assignment::{AgentRank, AgentRankFactors, Precedence, PriorityFactors, agent_rank};
+use super::membership::QueueOverrides;
+use crate::ids::{AgentId, CallId, QueueName, TeamName, TenantId};
+use crate::limits;
+use crate::site::{AgentSpec, RelaxStep, Site, Strategy};
+use crate::time::TimeMs;
+
+/// A key inside one tenant.
+pub type Of<K> = (TenantId, K);
+
+/// Number of a pool.
+pub type PoolId = usize;
+
+/// The callers of one queue who have passed the same steps of its rule, and the agents
+/// who may serve them.
+#[derive(Debug, PartialEq, Eq)]
+pub struct AgentPool {
+    /// The queue.
+    pub queue: Of<QueueName>,
+    /// Steps of the queue's rule passed.
+    pub step: usize,
+    /// How agents are picked.
+    pub strategy: Strategy,
+    /// Agents who may serve, whatever they are doing.
+    pub members: BTreeSet<AgentId>,
+    /// Agents of the queues and teams concerned whose skills do not suffice.
+    pub unfit: BTreeSet<AgentId>,
+    /// Members signed in and not paused.
+    pub working: BTreeSet<AgentId>,
+    /// Members who could take a call now, in the order they are asked.
+    pub ready: BTreeSet<(AgentRank, AgentId)>,
+    /// Callers by arrival.
+    arrivals: BTreeMap<u64, CallId>,
+    /// Callers by score.
+    ranked: BTreeSet<(Reverse<i64>, u64)>,
+}
+
+/// An agent as the pools know it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PoolPresence {
+    /// Signed in and not paused.
+    pub working: bool,
+    /// Everything that the agent's turn depends on; `None` if the agent could not take a call now.
+    pub ready: Option<AgentRankFactors>,
+    /// Per-queue logouts, pauses and penalties.
+    pub overrides: QueueOverrides,
+}
+
+impl PoolPresence {
+    /// The agent's penalty in a pool.
+    pub fn penalty_in(&self, pool: &AgentPool) -> u32 {
+        self.overrides
+            .penalties
+            .get(&pool.queue.1)
+            .copied()
+            .unwrap_or(0)
+    }
+
+    fn serves_pool(&self, pool: &AgentPool) -> bool {
+        !self.overrides.excluded.contains(&pool.queue.1)
+    }
+
+    fn rank_in(&self, pool: &AgentPool, agent: &AgentId) -> Option<AgentRank> {
+        let factors = self.ready.as_ref().filter(|_| self.serves_pool(pool))?;
+        Some(agent_rank(pool.strategy, agent, factors).with_penalty(self.penalty_in(pool)))
+    }
+}
+
+/// Where a caller seeks an agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AgentSearch {
+    /// Among the agents of a pool.
+    Pool(PoolId),
+    /// For one agent only, for a while.
+    Agent(Of<AgentId>),
+}
+
+/// A caller who seeks an agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoutingRequest {
+    /// Where the caller seeks.
+    pub search: AgentSearch,
+    /// Everything that the caller's turn depends on.
+    pub claim: PriorityFactors,
+}
+
+/// How far the callers of a pool have been looked at.
+#[derive(Clone, Copy, Debug)]
+pub enum PoolCursor {
+    /// Nobody yet.
+    Start,
+    /// The aged callers up to this one.
+    Aged(u64),
+    /// The aged callers whose order is below `aged_end`, and the others up to `last`.
+    Ranked {
+        /// The order of the first caller who was not aged.
+        aged_end: u64,
+        /// A rank and an order.
+        last: (Reverse<i64>, u64),
+    },
+}
+
+/// How a pool's callers are ordered.
+#[derive(Clone, Copy, Debug)]
+pub struct PoolScan {
+    /// The time that decides who is aged.
+    pub now: TimeMs,
+    /// Downtime ages callbacks but not calls, so an aged caller can queue behind one who is not. Below level 3, that
+    /// caller is skipped.
+    pub ranks_late_aged: bool,
+}
+
+/// All pools.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Dispatch {
+    pools: Vec<AgentPool>,
+    /// The pool of a queue's first step; the others follow it.
+    of_queue: BTreeMap<Of<QueueName>, PoolId>,
+    /// For each queue, the other queues that share agents with it, and how many agents they share.
+    /// All by the pool of the queue's first step.
+    rivals: BTreeMap<PoolId, BTreeMap<PoolId, u64>>,
+    /// Pools an agent is a member of.
+    of_agent: BTreeMap<Of<AgentId>, Vec<PoolId>>,
+    agents: BTreeMap<Of<AgentId>, PoolPresence>,
+    calls: BTreeMap<CallId, RoutingRequest>,
+    /// Callers who wait for one agent, by arrival.
+    meant: BTreeMap<Of<AgentId>, BTreeMap<u64, CallId>>,
+    /// Pools in which a pair may have become possible.
+    stirred: BTreeSet<PoolId>,
+    /// Agents meant for callers for whom a pair may have become possible.
+    stirred_agents: BTreeSet<Of<AgentId>>,
+}
+
+/// A site's agents by queue and team, so that building the pools does not test every agent against every queue.
+#[derive(Default)]
+struct Candidates<'s> {
+    by_queue: BTreeMap<&'s QueueName, Vec<(&'s AgentId, &'s AgentSpec)>>,
+    by_team: BTreeMap<&'s TeamName, Vec<(&'s AgentId, &'s AgentSpec)>>,
+}
+
+impl<'s> Candidates<'s> {
+    fn new(site: &'s Site, loans: &BTreeSet<(&'s AgentId, &'s QueueName)>) -> Self {
+        let mut all = Self::default();
+        for (id, agent) in &site.agents {
+            for queue in &agent.queues {
+                all.by_queue.entry(queue).or_default().push((id, agent));
+            }
+            if let Some(team) = &agent.team {
+                all.by_team.entry(team).or_default().push((id, agent));
+            }
+        }
+        for &(id, queue) in loans {
+            all.by_queue
+                .entry(queue)
+                .or_default()
+                .extend(site.agents.get_key_value(id));
+        }
+        all
+    }
+
+    /// A superset of the agents whom any step of the queue admits.
+    fn for_queue(
+        &self,
+        name: &QueueName,
+        steps: &[RelaxStep],
+    ) -> BTreeMap<&'s AgentId, &'s AgentSpec> {
+        let queues = steps.iter().flat_map(|step| &step.queues).chain([name]);
+        let teams = steps.iter().flat_map(|step| &step.teams);
+        let members = queues.filter_map(|queue| self.by_queue.get(queue));
+        let members = members.chain(teams.filter_map(|team| self.by_team.get(team)));
+        members.flatten().copied().collect()
+    }
+}
+
+/// True if two sites agree in everything that the pools of any channel and an agent's presence in them derive from.
+pub fn has_same_pools(old: &Site, new: &Site) -> bool {
+    let [old_rules, new_rules] = [old, new].map(|site| {
+        let queues = site.queues.iter();
+        queues.map(|(name, spec)| (name, spec.strategy, &spec.skills, &spec.relax))
+    });
+    old_rules.eq(new_rules)
+        && old.accounts == new.accounts
+        && old.agents == new.agents
+        && old.extensions == new.extensions
+}
+
+impl Dispatch {
+    /// Empty pools for these sites. `agents` supplies the loans.
+    pub fn new<'a>(
+        sites: impl Iterator<Item = &'a Site>,
+        agents: &BTreeMap<Of<AgentId>, AgentRow>,
+    ) -> Self {
+        let mut all = Self::default();
+        for site in sites {
+            all.add_site(site, agents);
+        }
+        all.find_rivals();
+        all
+    }
+
+    fn add_site(&mut self, site: &Site, agents: &BTreeMap<Of<AgentId>, AgentRow>) {
+        let rows = agents.values().filter(|row| row.tenant == site.tenant);
+        let loans: BTreeSet<_> = rows
+            .flat_map(|row| row.loans.keys().map(move |queue| (&row.id, queue)))
+            .collect();
+        let candidates = Candidates::new(site, &loans);
+        for (name, spec) in &site.queues {
+            let candidates = candidates.for_queue(name, &spec.relax);
+            let queue = (site.tenant.clone(), name.clone());
+            self.of_queue.insert(queue.clone(), self.pools.len());
+            for step in 0..=spec.relax.len() {
+                let rule = spec.skills_at(step);
+                let mut pool = AgentPool {
+                    queue: queue.clone(),
+                    step,
+                    strategy: spec.strategy,
+                    members: BTreeSet::new(),
+                    unfit: BTreeSet::new(),
+                    working: BTreeSet::new(),
+                    ready: BTreeSet::new(),
+                    arrivals: BTreeMap::new(),
+                    ranked: BTreeSet::new(),
+                };
+                for (&id, &agent) in &candidates {
+                    let is_lent = loans.contains(&(id, name));
+                    if !is_lent && !spec.admits_agent(name, agent, step) {
+                        continue;
+                    }
+                    if !is_lent && !rule.matches(&agent.skills) {
+                        pool.unfit.insert(id.clone());
+                        continue;
+                    }
+                    pool.members.insert(id.clone());
+                    let key = (site.tenant.clone(), id.clone());
+                    self.of_agent.entry(key).or_default().push(self.pools.len());
+                }
+                self.pools.push(pool);
+            }
+        }
+    }
+
+    fn find_rivals(&mut self) {
+        for pools in self.of_agent.values() {
+            let first = |id: &&PoolId| self.pools.get(**id).is_some_and(|pool| pool.step == 0);
+            let own: Vec<PoolId> = pools
+                .iter()
+                .filter(first)
+                .take(limits::RIVALS_PER_AGENT)
+                .copied()
+                .collect();
+            for one in &own {
+                for other in own.iter().filter(|other| *other != one) {
+                    let shared = self.rivals.entry(*one).or_default();
+                    *shared.entry(*other).or_default() += 1;
+                }
+            }
+        }
+    }
+
+    /// The other queues whose agents serve this one too, by the pools of their first steps,
+    /// with the number of those agents.
+    pub fn competing_pools(&self, first: PoolId) -> impl Iterator<Item = (PoolId, u64)> {
+        let rivals = self.rivals.get(&first).into_iter().flatten();
+        rivals.map(|(other, shared)| (*other, *shared))
+    }
+
+    /// The pool with this number.
+    pub fn pool(&self, id: PoolId) -> Option<&AgentPool> {
+        self.pools.get(id)
+    }
+
+    /// The pool of a queue's callers after `step` steps; the last one when there are
+    /// fewer.
+    pub fn pool_of(&self, queue: &Of<QueueName>, step: usize) -> Option<PoolId> {
+        let first = *self.of_queue.get(queue)?;
+        (first..=first.saturating_add(step))
+            .rev()
+            .find(|id| self.pools.get(*id).is_some_and(|pool| pool.queue == *queue))
+    }
+
+    /// Callers who seek an agent.
+    pub fn routing_requests(&self) -> impl Iterator<Item = (CallId, &RoutingRequest)> {
+        self.calls.iter().map(|(call, seeker)| (*call, seeker))
+    }
+
+    /// An agent as last noted.
+    pub fn presence(&self, key: &Of<AgentId>) -> Option<&PoolPresence> {
+        self.agents.get(key)
+    }
+
+    /// The precedence of the first caller whom this agent could serve.
+    pub fn top_precedence_for(&self, key: &Of<AgentId>, scan: PoolScan) -> Option<Precedence> {
+        let presence = self.agents.get(key)?;
+        let pools = self
+            .of_agent
+            .get(key)?
+            .iter()
+            .filter(|id| {
+                self.pool(**id)
+                    .is_some_and(|pool| presence.serves_pool(pool))
+            })
+            .map(|id| AgentSearch::Pool(*id));
+        pools
+            .filter_map(|search| Some(self.next_caller(&search, PoolCursor::Start, scan)?.0))
+            .max()
+    }
+
+    /// Callers who wait for one agent.
+    pub fn reserved_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
+        self.meant
+            .get(key)
+            .into_iter()
+            .flat_map(|calls| calls.values().copied())
+    }
+
+    /// Notes an agent's state; `None` for one who is not at work. True when it has changed.
+    pub fn update_agent(&mut self, key: &Of<AgentId>, presence: Option<PoolPresence>) -> bool {
+        let presence = presence.filter(|presence| presence.working || presence.ready.is_some());
+        if self.agents.get(key) == presence.as_ref() {
+            return false;
+        }
+        let before = self.agents.remove(key);
+        for id in self.of_agent.get(key).into_iter().flatten() {
+            let Some(pool) = self.pools.get_mut(*id) else {
+                continue;
+            };
+            if let Some(turn) = before.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
+                pool.ready.remove(&(turn, key.1.clone()));
+            }
+            if let Some(turn) = presence.as_ref().and_then(|one| one.rank_in(pool, &key.1)) {
+                pool.ready.insert((turn, key.1.clone()));
+            }
+            let working = presence
+                .as_ref()
+                .is_some_and(|one| one.working && one.serves_pool(pool));
+            if working {
+                pool.working.insert(key.1.clone());
+            } else {
+                // When the last other agent leaves, one who missed a caller may be asked again:
+                // that is why the pool is marked below.
+                pool.working.remove(&key.1);
+            }
+            if !pool.arrivals.is_empty() {
+                self.stirred.insert(*id);
+            }
+        }
+        if self.meant.contains_key(key) {
+            self.stirred_agents.insert(key.clone());
+        }
+        if let Some(presence) = presence {
+            self.agents.insert(key.clone(), presence);
+        }
+        true
+    }
+
+    /// Notes what a caller seeks now; `None` = nothing.
+    pub fn update_request(&mut self, call: CallId, seeker: Option<RoutingRequest>) {
+        if self.calls.get(&call) != seeker.as_ref() {
+            if let Some(before) = self.calls.remove(&call) {
+                self.remove(&before);
+            }
+            if let Some(seeker) = &seeker {
+                self.insert(call, seeker);
+            }
+        }
+        match seeker.map(|seeker| seeker.search) {
+            Some(AgentSearch::Pool(pool)) => drop(self.stirred.insert(pool)),
+            Some(AgentSearch::Agent(agent)) => drop(self.stirred_agents.insert(agent)),
+            None => {}
+        }
+    }
+
+    fn insert(&mut self, call: CallId, seeker: &RoutingRequest) {
+        let claim = &seeker.claim;
+        match &seeker.search {
+            AgentSearch::Pool(id) => {
+                if let Some(pool) = self.pools.get_mut(*id) {
+                    pool.arrivals.insert(claim.order, call);
+                    pool.ranked.insert((claim.rank(), claim.order));
+                }
+            }
+            AgentSearch::Agent(agent) => {
+                let calls = self.meant.entry(agent.clone()).or_default();
+                calls.insert(claim.order, call);
+            }
+        }
+        self.calls.insert(call, seeker.clone());
+    }
+
+    fn remove(&mut self, seeker: &RoutingRequest) {
+        let claim = &seeker.claim;
+        match &seeker.search {
+            AgentSearch::Pool(id) => {
+                if let Some(pool) = self.pools.get_mut(*id) {
+                    pool.arrivals.remove(&claim.order);
+                    pool.ranked.remove(&(claim.rank(), claim.order));
+                }
+            }
+            AgentSearch::Agent(agent) => {
+                if let Some(calls) = self.meant.get_mut(agent) {
+                    calls.remove(&claim.order);
+                    if calls.is_empty() {
+                        self.meant.remove(agent);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Looks at every pool and every caller again.
+    pub fn mark_all_dirty(&mut self) {
+        self.stirred = (0..self.pools.len()).collect();
+        self.stirred_agents = self.meant.keys().cloned().collect();
+    }
+
+    /// Returns the searches in which a pair may have become possible since the last call, if there
+    /// are both a ready agent and a caller.
+    pub fn take_dirty(&mut self) -> Vec<AgentSearch> {
+        let pools = std::mem::take(&mut self.stirred).into_iter();
+        let both = |id: &PoolId| {
+            let pool = self.pools.get(*id);
+            pool.is_some_and(|pool| !pool.ready.is_empty() && !pool.arrivals.is_empty())
+        };
+        let mut found: Vec<AgentSearch> = pools.filter(both).map(AgentSearch::Pool).collect();
+        let agents = std::mem::take(&mut self.stirred_agents).into_iter();
+        let ready = |key: &Of<AgentId>| {
+            let presence = self.agents.get(key);
+            presence.is_some_and(|one| one.ready.is_some()) && self.meant.contains_key(key)
+        };
+        found.extend(agents.filter(ready).map(AgentSearch::Agent));
+        found
+    }
+
+    /// The next caller of a search after `cursor`, in the order callers are served.
+    pub fn next_caller(
+        &self,
+        search: &AgentSearch,
+        cursor: PoolCursor,
+        scan: PoolScan,
+    ) -> Option<(Precedence, CallId, PoolCursor)> {
+        match search {
+            AgentSearch::Agent(agent) => {
+                // Few callers wait for one agent, so it is cheap to look at all of them.
+                let calls = self.meant.get(agent)?.values();
+                let all = calls.filter_map(|call| {
+                    let claim = &self.calls.get(call)?.claim;
+                    Some((claim.precedence(scan.now), *call, PoolCursor::Start))
+                });
+                all.max_by_key(|(precedence, ..)| *precedence)
+            }
+            AgentSearch::Pool(id) => self.next_in_pool(self.pools.get(*id)?, cursor, scan),
+        }
+    }
+
+    fn next_in_pool(
+        &self,
+        pool: &AgentPool,
+        cursor: PoolCursor,
+        scan: PoolScan,
+    ) -> Option<(Precedence, CallId, PoolCursor)> {
+        let now = scan.now;
+        let claim = |order: u64| {
+            let call = pool.arrivals.get(&order)?;
+            Some((*call, &self.calls.get(call)?.claim))
+        };
+        let (aged_end, from) = if let PoolCursor::Ranked { aged_end, last } = cursor {
+            (aged_end, Bound::Excluded(last))
+        } else {
+            let from = match cursor {
+                PoolCursor::Aged(order) => Bound::Excluded(order),
+                _ => Bound::Unbounded,
+            };
+            // Later callers have higher numbers, so the aged ones are normally the first by arrival.
+            let next = pool.arrivals.range((from, Bound::Unbounded)).next();
+            let order = next.map_or(u64::MAX, |(order, _)| *order);
+            if let Some((call, claim)) = claim(order).filter(|(_, claim)| claim.is_aged(now)) {
+                return Some((claim.precedence(now), call, PoolCursor::Aged(order)));
+            }
+            (order, Bound::Unbounded)
+        };
+        let mut rest = pool.ranked.range((from, Bound::Unbounded));
+        rest.find_map(|&last| {
+            let (call, claim) = claim(last.1)?;
+            let is_due = !claim.is_aged(now) || scan.ranks_late_aged && claim.order > aged_end;
+            let next = PoolCursor::Ranked { aged_end, last };
+            is_due.then(|| (claim.precedence(now), call, next))
+        })
+    }
+}

@@ -1,0 +1,238 @@
+//! Silent monitoring, whisper and barge-in, in the row of a call.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::{CallRow, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState};
+use crate::ids::{Extension, LegId, QueueName, TokenId};
+use crate::ivr::speech::Announcement;
+use crate::time::TimeMs;
+
+named_enum! {
+    /// How far a supervisor takes part in a talk.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "Listens")]
+    pub enum MonitorMode {
+        /// Hears everybody, and is not heard.
+        #[default]
+        Hears = "listen",
+        /// Is heard by the agent alone.
+        Whispers = "whisper",
+        /// Talks with everybody.
+        Joins = "join",
+        /// Talks in the place of the agent, who is let go.
+        TakesOver = "take_over",
+    }
+}
+
+/// A supervisor who takes part in a call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Listener")]
+pub struct CallMonitor {
+    /// The extension of the supervisor's phone.
+    pub at: Extension,
+    /// How far.
+    pub mode: MonitorMode,
+    /// The only leg that hears a whisper; `None` follows the agent.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub whisper_to: Option<LegId>,
+    /// The agent's phone and lists may say so.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_shown: bool,
+    /// The phone is asked to answer by itself. Only an administrator may open the microphone of a phone at
+    /// which somebody else may sit.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub auto_answer: bool,
+    /// The queues to which the supervisor's token is limited; none means no limit.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queues: BTreeSet<QueueName>,
+    /// The name of that token. Empty if no person or program gave the command.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub by: String,
+    /// Its id; `None` for the admin token.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub token: Option<TokenId>,
+    /// Since when the supervisor hears this call; `None` until the phone has answered.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub since: Option<TimeMs>,
+    /// The people of the house who could be heard so far: agents by their ids, others by their extensions.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub heard: BTreeSet<String>,
+}
+
+impl MonitorMode {
+    /// True for a supervisor whom everybody hears.
+    pub fn is_party(self) -> bool {
+        matches!(self, Self::Joins | Self::TakesOver)
+    }
+}
+
+impl LegRow {
+    /// True for a supervisor who hears the call now.
+    pub fn listens(&self) -> bool {
+        self.is_monitor()
+            && self.seen == ObservedLegState::Answered
+            && self.want == DesiredLegState::Answer
+    }
+}
+
+impl CallRow {
+    /// The supervisor at this extension.
+    pub fn listener(&self, at: &Extension) -> Option<&CallMonitor> {
+        self.listeners.iter().find(|one| one.at == *at)
+    }
+
+    /// The supervisor at the far end of a leg, if this is one who is no party of the talk.
+    pub fn monitor_at(&self, leg: &LegRow) -> Option<&CallMonitor> {
+        match &leg.role {
+            LegRole::Supervisor(at) => self.listener(at),
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {
+                None
+            }
+        }
+    }
+
+    /// The reason why a supervisor cannot listen now whose token is limited to these queues, or to none. A
+    /// conference room has a door of its own, and with a limit the call must be in one of the queues.
+    pub fn closed_to(
+        &self,
+        queues: &BTreeSet<QueueName>,
+        fallback: Option<&QueueName>,
+    ) -> Option<String> {
+        let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
+        let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
+        let id = self.id;
+        match self.dial_in_instructions() {
+            Some(room) => Some(format!("{id} is in {room}")),
+            None if is_seen => None,
+            None => Some(format!("{id} is in none of the queues of this token now")),
+        }
+    }
+
+    /// The audio that a leg should hear: by the stage of the call, and by the supervisors who listen.
+    pub fn audio(&self, leg: &LegRow, observed: &CallObserved) -> Audio {
+        match leg.role {
+            LegRole::Supervisor(_) if leg.listens() => return self.overheard(observed),
+            // The phone rings, or is being let go.
+            LegRole::Supervisor(_) => return Audio::Silence,
+            LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {}
+        }
+        if leg.is_confirming()
+            && let Some(language) = leg.external.as_ref().and_then(|external| external.confirm)
+        {
+            return Audio::Say(language, Announcement::ConfirmCall);
+        }
+        let own = self.stage.view().audio(self, leg, observed);
+        if let Some(notice) = self.recording_notice_for(leg, &own, observed) {
+            return Audio::Informs(notice);
+        }
+        if self.plays_last_minute_tone(&own) {
+            return Audio::Tone(ConfirmationTone::Refused);
+        }
+        let whispers = |leg: &&LegRow| {
+            let listener = self.monitor_at(leg).filter(|_| leg.listens());
+            listener.is_some_and(|one| one.mode == MonitorMode::Whispers)
+        };
+        let whispering: Vec<&LegRow> = self.legs.iter().filter(whispers).collect();
+        if whispering.is_empty() {
+            return own;
+        }
+        // A bridge works both ways, so nobody may hear one while another leg hears a mix.
+        let mut others = match own {
+            Audio::Bridge(other) => BTreeSet::from([other]),
+            Audio::Mix(others) => others,
+            other => return other,
+        };
+        for supervisor in whispering {
+            let is_target = match self.monitor_at(supervisor).and_then(|one| one.whisper_to) {
+                Some(target) => target == leg.id && self.is_staff(leg),
+                None => self.coached(observed) == Some(leg.id),
+            };
+            if is_target {
+                others.insert(supervisor.id);
+            }
+        }
+        Audio::Mix(others)
+    }
+
+    /// The legs whose far ends hear another party now. No supervisor who listens is among them.
+    pub fn in_talk(&self, observed: &CallObserved) -> Vec<&LegRow> {
+        let talks = |leg: &&LegRow| {
+            let is_up =
+                leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
+            let hears = || self.stage.view().audio(self, leg, observed);
+            is_up
+                && matches!(
+                    hears(),
+                    Audio::Bridge(_) | Audio::Mix(_) | Audio::Notice(..)
+                )
+        };
+        self.legs.iter().filter(talks).collect()
+    }
+
+    /// The audio of a supervisor who listens: all who talk, or else the music of the party that waits.
+    fn overheard(&self, observed: &CallObserved) -> Audio {
+        let talk: BTreeSet<LegId> = self.in_talk(observed).iter().map(|leg| leg.id).collect();
+        if !talk.is_empty() {
+            return Audio::Mix(talk);
+        }
+        let first = self.caller();
+        match first.map(|first| self.stage.view().audio(self, first, observed)) {
+            Some(audio @ (Audio::Music(_) | Audio::Ringing)) => audio,
+            _ => Audio::Silence,
+        }
+    }
+
+    /// True for a party that has called a queue, in this call or in one in which it was before.
+    pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
+        let mut talks = self.transfers.iter().filter_map(|one| one.talk.as_ref());
+        let has_queued = self.visit.is_some()
+            || !self.exits.is_empty()
+            || talks.any(|talk| talk.queue.is_some());
+        leg.was_served || leg.role == LegRole::Caller && has_queued
+    }
+
+    /// True for the party that a supervisor may coach: the agent. In a call without one these are the
+    /// extensions of the house, but never somebody who has called a queue.
+    fn may_be_coached(&self, leg: &LegRow) -> bool {
+        self.is_staff(leg) && (self.agent.is_none() || !matches!(leg.role, LegRole::Extension(_)))
+    }
+
+    /// True for an agent, or an extension that has not called a queue.
+    pub fn is_staff(&self, leg: &LegRow) -> bool {
+        match leg.role {
+            LegRole::Agent(_) => true,
+            LegRole::Extension(_) => !self.is_queue_caller(leg),
+            LegRole::Caller => self.from.extension.is_some() && !self.is_queue_caller(leg),
+            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        }
+    }
+
+    /// The default target of a whisper: the agent, the party that asks another one, or the extension that
+    /// was called rather than the one that calls.
+    fn coached(&self, observed: &CallObserved) -> Option<LegId> {
+        let rank = |leg: &LegRow| match leg.role {
+            LegRole::Agent(_) => 0,
+            _ if self.consulting_leg() == Some(leg.id) => 1,
+            LegRole::Extension(_) => 2,
+            LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => 3,
+        };
+        let talk = self.in_talk(observed).into_iter().rev();
+        let own = talk.filter(|leg| self.may_be_coached(leg));
+        own.min_by_key(|leg| rank(leg)).map(|leg| leg.id)
+    }
+
+    /// True if the phone of a leg may say that somebody listens: the agent's, or without an agent those
+    /// of the house.
+    pub fn shows_monitoring(&self, leg: &LegRow) -> bool {
+        let listens = |leg: &LegRow| {
+            let listener = self.monitor_at(leg).filter(|_| leg.listens());
+            listener.is_some_and(|one| one.is_shown)
+        };
+        let is_listened_to = !self.listeners.is_empty() && self.legs.iter().any(listens);
+        is_listened_to && self.may_be_coached(leg)
+    }
+}

@@ -1,0 +1,59 @@
+//! Outage mode: a temporary notice to matching callers, with a callback offer.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{BlobId, QueueName, TenantId};
+use crate::ivr::speech::DtmfDigit;
+use crate::site::Callback;
+use crate::time::TimeMs;
+
+/// The DTMF digit that accepts the callback offer.
+pub const CALLBACK_DIGIT: char = '1';
+
+/// An active outage. A call must match each filter that is not empty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageRow {
+    /// Derived from the filters, so that repeating a command updates its outage.
+    pub id: String,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// Filter by queue.
+    pub queues: BTreeSet<QueueName>,
+    /// Filter by dialled number, as the site writes it.
+    pub numbers: BTreeSet<String>,
+    /// Filter by [caller pattern](crate::pbx::blocklist).
+    pub callers: BTreeSet<String>,
+    /// The audio.
+    pub notice: BlobId,
+    /// Its text or file name.
+    pub label: String,
+    /// Whether a callback is offered.
+    pub callback: bool,
+    /// Who started or last updated it.
+    pub started_by: String,
+    /// When it started.
+    pub started_at: TimeMs,
+    /// When it expires.
+    pub until: TimeMs,
+    /// Calls that were played the notice.
+    pub calls: u64,
+    /// Callbacks requested.
+    pub callbacks: u64,
+}
+
+/// A call's encounter with an outage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "OutageHeard")]
+pub struct OutageEncounter {
+    /// The outage.
+    pub id: String,
+    /// The queue that the caller was heading for, once that is known.
+    pub queue: Option<QueueName>,
+}
+
+/// The callback settings of a queue that has none.
+pub fn default_callback() -> Callback {
+    Callback::with_defaults(DtmfDigit::default())
+}

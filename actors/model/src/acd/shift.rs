@@ -1,0 +1,52 @@
+//! Agents' shifts. They are a plan to measure against, and never affect routing.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{AgentId, TenantId};
+use crate::time::TimeMs;
+
+/// An agent's shifts that start on one day.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShiftRow {
+    /// The agent's tenant.
+    pub tenant: TenantId,
+    /// The agent.
+    pub agent: AgentId,
+    /// The local date, in days since 1970.
+    pub day: u32,
+    /// In order, without overlaps. A night shift's entries reach into the next day.
+    pub entries: Vec<ShiftEntry>,
+}
+
+/// A part of a shift with one activity.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShiftEntry {
+    /// The start.
+    pub start: TimeMs,
+    /// The exclusive end.
+    pub end: TimeMs,
+    /// `None` for taking calls.
+    pub activity: Option<String>,
+}
+
+impl ShiftRow {
+    /// One day more than the retention period, which covers night shifts and time zones.
+    pub fn first_retained_day(cutoff: TimeMs) -> u64 {
+        (cutoff.0 / crate::limits::DAY_MS).saturating_sub(1)
+    }
+
+    /// The prefix of a day's keys. The day comes first, so that retention finds the oldest rows.
+    pub fn prefix(tenant: &TenantId, day: u32) -> Vec<u8> {
+        let mut key = day.to_be_bytes().to_vec();
+        key.extend_from_slice(tenant.as_str().as_bytes());
+        key.push(0);
+        key
+    }
+
+    /// The key of an agent's day.
+    pub fn key_of(tenant: &TenantId, agent: &AgentId, day: u32) -> Vec<u8> {
+        let mut key = Self::prefix(tenant, day);
+        key.extend_from_slice(agent.as_str().as_bytes());
+        key
+    }
+}

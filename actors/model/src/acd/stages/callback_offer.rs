@@ -1,0 +1,26 @@
+//! A callback offered to an agent: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::CallbackOffer;
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+
+impl StageView for CallbackOffer {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Offered
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    /// The callback is offered anew instead.
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,16 @@
+//! Hot desk login: its audio and call state.
+
+use crate::call::CallRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::HotDesk;
+use crate::call::stages::playback::PlaybackAudio;
+use crate::ivr::speech::Announcement;
+
+impl PlaybackAudio for HotDesk {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+        match self.failures {
+            0 => Audio::Say(self.language, Announcement::PinAsked),
+            failures => Audio::Say(self.language, Announcement::PinWrong(failures)),
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Waiting in a queue: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow, QueueEntry};
+use crate::call_state::CallState;
+
+/// The caller waits; the row's visit says where, and which agents are being rung.
+pub struct Waiting;
+
+impl StageView for Waiting {
+    fn state(&self, call: &CallRow) -> CallState {
+        let visit = call.visit.as_ref();
+        if visit.is_some_and(|visit| !visit.offers.is_empty()) {
+            CallState::Offered
+        } else {
+            CallState::Queued
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        if call.is_caller_leg(leg) {
+            waiting_audio(call, observed)
+        } else {
+            Audio::Silence
+        }
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+}
+
+/// The audio for a waiting caller: the greeting, then the queue's audio.
+pub(crate) fn waiting_audio(row: &CallRow, observed: &CallObserved) -> Audio {
+    match (row.greeting, &row.visit) {
+        (Some(greeting), _) if !observed.greeted => Audio::Prompt(greeting),
+        (_, Some(visit)) => queue_audio(row, visit, observed),
+        (_, None) => Audio::Silence,
+    }
+}
+
+/// A queue's audio for a caller: an advert that the caller asked for, an announcement, or music. A queue without
+/// music is silent until an agent rings, except for a transferred caller.
+fn queue_audio(row: &CallRow, visit: &QueueEntry, observed: &CallObserved) -> Audio {
+    match (visit.advert, observed.say) {
+        (Some(advert), _) if observed.adverts < visit.adverts => Audio::Advert(advert),
+        (_, Some((language, announcement))) => Audio::Say(language, announcement),
+        _ => match visit.music {
+            Some(music) => Audio::Music(music),
+            None if !row.transfers.is_empty() => row.hold_audio(),
+            None if visit.offers.is_empty() => Audio::Silence,
+            None => Audio::Ringing,
+        },
+    }
+}

@@ -1,0 +1,201 @@
+//! What automatic calls and their items remember for the breakers.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::CallProvider;
+use crate::call::{CallRow, Disposition};
+use crate::ids::{CallId, LegId, TrunkName};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// The state of a campaign call, callback or outbound fax.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AutoDial {
+    /// The id of its task, callback or fax.
+    pub item: u64,
+    /// The item's earlier refunds.
+    pub refunds: Refunds,
+    /// The open trunk that it may probe.
+    pub probe: Option<TrunkName>,
+    /// Its current trunk leg.
+    pub progress: DialProgress,
+    /// Set if the call is to cost no attempt.
+    pub refund: Option<Refund>,
+    /// The callee may have noticed one of its legs.
+    pub may_have_rung: bool,
+    /// Whether a bot has served the callee; `None` until a session has either responded or ended.
+    pub bot_served: Option<bool>,
+    /// The first response of a bot session that has yet to succeed.
+    pub bot_active_at: Option<TimeMs>,
+}
+
+/// What the carrier has said on one leg.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DialProgress {
+    /// The leg.
+    pub leg: LegId,
+    /// It got an 18x.
+    pub has_progress: bool,
+    /// The first 180.
+    pub ringing_at: Option<TimeMs>,
+    /// The final response, and its `Retry-After` in seconds.
+    pub response: Option<(String, Option<u32>)>,
+    /// The status of its failure; 0 for any ring timeout.
+    pub status: Option<u16>,
+    /// It failed, possibly by the carrier's fault.
+    pub has_failed: bool,
+    /// The callee answered. Later legs are transfers, which no breaker holds back.
+    pub is_answered: bool,
+}
+
+/// A response on the trunk leg of an automatic call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CarrierResponse {
+    /// 180.
+    Ringing,
+    /// Another 18x, which may be the carrier's own announcement.
+    Progress,
+    /// The status line without personal data, and `Retry-After` in seconds. The leg's end follows.
+    Final(String, Option<u32>),
+}
+
+/// An item's refunds since it last spent an attempt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refunds {
+    /// The first call that a carrier failed.
+    pub first: Option<CallId>,
+    /// Calls that a carrier failed.
+    pub count: u32,
+    /// Those of them that point to the number.
+    pub strikes: u32,
+    /// Calls that disturbed the callee.
+    pub rung: u32,
+    /// The status of the last failure that was put down to the number. Its repetition says nothing about the trunk.
+    pub known_status: Option<u16>,
+}
+
+/// A spent attempt that is refunded if it helps to open a breaker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dispute {
+    /// The call.
+    pub call: CallId,
+    /// The callee may have noticed it.
+    pub has_rung: bool,
+    /// It ended with a callee result, which only a run of identical results refunds.
+    pub is_callee_result: bool,
+}
+
+/// The decision that a call costs no attempt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refund {
+    /// The item's refunds, including this one.
+    pub refunds: Refunds,
+    /// The delay before the item is due again, ms; `None` = the full pause between its attempts.
+    pub delay_ms: Option<u64>,
+    /// For the item's note.
+    pub reason: String,
+    /// The callee may have noticed the call, so it stays in the history and counts for daily limits.
+    pub has_rung: bool,
+}
+
+/// Why an automatic call cannot start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DialHold {
+    /// The provider that is available first.
+    pub provider: CallProvider,
+    /// Its state.
+    pub cause: HoldCause,
+    /// When to ask again.
+    pub until: TimeMs,
+}
+
+/// The state of an unavailable provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HoldCause {
+    /// Its breaker is open because of this failure.
+    Open(String),
+    /// `cps_out` or slow start.
+    Paced,
+    /// `channels` or `cps`.
+    Full,
+    /// `trunk off`.
+    Disabled,
+}
+
+impl fmt::Display for DialHold {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let provider = &self.provider;
+        match &self.cause {
+            HoldCause::Open(reason) => write!(out, "waiting for {provider} to recover: {reason}"),
+            HoldCause::Paced => write!(
+                out,
+                "{provider} is at its outbound call rate (`cps_out` or slow start)"
+            ),
+            HoldCause::Full => write!(out, "{provider} is full"),
+            HoldCause::Disabled => write!(out, "{provider} is disabled"),
+        }
+    }
+}
+
+impl Refunds {
+    /// A refund for a call that may have disturbed the callee, unless the item has had too many.
+    pub fn rung_refund(self, reason: String) -> Option<Refund> {
+        let rung = self.rung + 1;
+        (rung <= limits::RUNG_REFUNDS).then_some(Refund {
+            refunds: Self { rung, ..self },
+            delay_ms: None,
+            reason,
+            has_rung: true,
+        })
+    }
+}
+
+impl AutoDial {
+    /// The refund if the call ends like this.
+    pub fn refund_for(&self, how: Disposition) -> Option<Refund> {
+        if how == Disposition::NodeLost && !self.progress.is_answered {
+            let refund = self
+                .refunds
+                .rung_refund("the call was lost with its node".to_owned())?;
+            return Some(Refund {
+                delay_ms: Some(limits::LOST_REDIAL_MS),
+                ..refund
+            });
+        }
+        let refund = self.refund.clone()?;
+        if self.may_have_rung && !refund.has_rung {
+            return refund.refunds.rung_refund(refund.reason);
+        }
+        Some(refund)
+    }
+
+    /// Set if the call's failure may yet turn out to be a provider's.
+    pub fn dispute(&self, call: CallId) -> Option<Dispute> {
+        let is_rejected = self.progress.status.is_some();
+        (is_rejected || self.bot_served == Some(false)).then_some(Dispute {
+            call,
+            has_rung: self.may_have_rung,
+            is_callee_result: is_rejected && !self.progress.has_failed,
+        })
+    }
+}
+
+impl CallRow {
+    /// True for a campaign call whose callee was served by neither its bot nor an agent.
+    pub(crate) fn is_failed_bot_call(&self) -> bool {
+        self.answered_at.is_none()
+            && self
+                .auto_dial
+                .as_ref()
+                .is_some_and(|dial| dial.bot_served == Some(false))
+    }
+
+    /// Set while this is an automatic call that its callee has not answered.
+    pub fn auto_dialling(&self) -> Option<&AutoDial> {
+        self.auto_dial
+            .as_deref()
+            .filter(|dial| !dial.progress.is_answered)
+    }
+}

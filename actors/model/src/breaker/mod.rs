@@ -1,0 +1,184 @@
+//! Circuit breakers of trunks and voice bots, and outbound pacing.
+//!
+//! A breaker holds back only automatic calls: campaigns, callbacks and faxes. Its streak is in dial order, because
+//! rejections arrive seconds earlier than answers.
+
+mod calls;
+pub mod classify;
+pub mod dial;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::{CallId, LegId, TaskId, TenantId, TrunkName};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// What a breaker guards.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum CallProvider {
+    /// A trunk.
+    Trunk(TrunkName),
+    /// A voice bot.
+    Bot(String),
+}
+
+impl fmt::Display for CallProvider {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Trunk(name) => write!(out, "trunk {name}"),
+            Self::Bot(name) => write!(out, "bot {name}"),
+        }
+    }
+}
+
+/// The breaker of a provider that has failed or is paced.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BreakerRow {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The trunk or bot.
+    pub provider: CallProvider,
+    /// Set while the breaker is open.
+    pub open: Option<OpenBreaker>,
+    /// The items that have failed since the last accepted leg, in dial order.
+    pub streak: Vec<FailedItem>,
+    /// The last answer and the callee results since, in dial order.
+    pub results: Vec<CalleeResult>,
+    /// The newest accepted leg, and when it was dialled.
+    pub accepted: Option<(LegId, TimeMs)>,
+    /// The newest leg that failed during an outage.
+    pub outage_leg: Option<LegId>,
+    /// The beginning of slow start.
+    pub closed_at: Option<TimeMs>,
+    /// Recent outbound legs.
+    pub dialled: Vec<TimeMs>,
+    /// Recent admissions. An admitted call may ring its agent before it dials.
+    pub admitted: Vec<TimeMs>,
+}
+
+/// An outage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenBreaker {
+    /// Its beginning.
+    pub since: TimeMs,
+    /// The last failure, without personal data.
+    pub reason: String,
+    /// The earliest time of the next probe call. Bots are probed on the leader's own timer.
+    pub probe_at: TimeMs,
+    /// Failed probe calls of a trunk, or trial calls of a bot.
+    pub probes: u32,
+    /// A bot accepted its sessions but stayed silent, so only audio proves its recovery.
+    pub needs_audio: bool,
+    /// A bot has passed a probe, and gets one trial call at a time.
+    pub is_half_open: bool,
+    /// The status of the identical callee results that opened a trunk's breaker. Only another result closes it.
+    pub run_status: Option<u16>,
+}
+
+/// An answer, or a failure that seems to be the callee's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CalleeResult {
+    pub leg: LegId,
+    /// `None` for an answer.
+    pub status: Option<u16>,
+    /// The attempt to refund if the breaker opens.
+    pub charged: Option<(TaskId, CallId)>,
+}
+
+/// A task, callback or fax in a streak.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedItem {
+    pub item: u64,
+    /// Its last leg.
+    pub leg: LegId,
+    /// Its failures that could be nobody's but the provider's.
+    pub certain: usize,
+    /// It also failed before the provider accepted another call.
+    pub is_suspect: bool,
+    /// It failed after a 180, or after the bot's first response.
+    pub is_late: bool,
+    /// The attempt to refund if the breaker opens.
+    pub charged: Option<(TaskId, CallId)>,
+}
+
+impl OpenBreaker {
+    /// Schedules a trunk's next probe after a failed one.
+    pub fn back_off(&mut self, now: TimeMs) {
+        self.probes = self.probes.saturating_add(1);
+        let stretched = (now.since(self.since) / 10).min(limits::PROBE_DELAY_MAX_MS);
+        self.probe_at = now.plus(limits::PROBE_BACKOFF.delay_ms(self.probes).max(stretched));
+    }
+}
+
+impl BreakerRow {
+    pub fn new(tenant: TenantId, provider: CallProvider) -> Self {
+        Self {
+            tenant,
+            provider,
+            open: None,
+            streak: Vec::new(),
+            results: Vec::new(),
+            accepted: None,
+            outage_leg: None,
+            closed_at: None,
+            dialled: Vec::new(),
+            admitted: Vec::new(),
+        }
+    }
+
+    pub fn add_failure(&mut self, mut failed: FailedItem) {
+        if let Some(place) = self.streak.iter().position(|one| one.item == failed.item) {
+            failed.certain += self.streak.remove(place).certain;
+        }
+        if self.streak.len() >= limits::BREAKER_STREAK {
+            self.streak.remove(0);
+        }
+        let place = self.streak.partition_point(|one| one.leg < failed.leg);
+        self.streak.insert(place, failed);
+    }
+
+    /// True if a 180, or a bot's first response, is more than any of the failed calls got.
+    pub fn is_cleared_by_progress(&self) -> bool {
+        !self.streak.is_empty()
+            && self.streak.iter().all(|one| !one.is_late)
+            && self.run_status().is_none()
+    }
+
+    pub fn run_status(&self) -> Option<u16> {
+        self.open.as_ref()?.run_status
+    }
+
+    /// The first and last leg of the newest failures, if they suffice to open the breaker.
+    pub fn tripping_legs(&self) -> Option<(LegId, LegId)> {
+        let mut failures = 0;
+        let first = self.streak.iter().rfind(|one| {
+            failures += one.certain.max(1);
+            failures >= limits::BREAKER_FAILURES
+        })?;
+        Some((first.leg, self.streak.last()?.leg))
+    }
+
+    /// The calls per window that `cps_out` and slow start allow; `None` = unlimited.
+    pub fn automatic_rate(&self, cps_out: Option<u32>, now: TimeMs) -> Option<u32> {
+        let step = self
+            .closed_at
+            .map(|at| now.since(at) / limits::SLOW_START_STEP_MS);
+        let slow = step
+            .filter(|step| *step < limits::SLOW_START_STEPS)
+            .map(|step| 1_u32 << step);
+        slow.into_iter().chain(cps_out).min()
+    }
+}
+
+/// When a sliding window has room again; `None` if it has now.
+pub fn next_slot(window: &[TimeMs], rate: Option<u32>, now: TimeMs) -> Option<TimeMs> {
+    let oldest = window.get(window.len().checked_sub(rate? as usize)?)?;
+    Some(oldest.plus(limits::CPS_OUT_WINDOW_MS)).filter(|slot| *slot > now)
+}
+
+pub fn take_slot(window: &mut Vec<TimeMs>, at: TimeMs, now: TimeMs) {
+    window.retain(|one| now.since(*one) < limits::CPS_OUT_WINDOW_MS);
+    window.insert(window.partition_point(|one| *one <= at), at);
+}

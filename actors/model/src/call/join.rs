@@ -1,0 +1,58 @@
+//! How legs are identified and relabelled when they move to another call.
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::{CallRow, LegRole, LegRow};
+use crate::ids::{CallId, LegId};
+
+/// A leg in another call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherLeg {
+    /// The call.
+    pub call: CallId,
+    /// The leg.
+    pub leg: LegId,
+}
+
+impl OtherLeg {
+    /// A consultation dialog that has ended or never existed. A transfer to it fails with 481.
+    pub const UNKNOWN: Self = Self {
+        call: CallId(0),
+        leg: LegId(0),
+    };
+}
+
+/// How readily a leg goes on in another call: the first of two does.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Moves {
+    /// Somebody we have called.
+    Gladly,
+    /// A caller. The call is about this party, so it stays if the other one can go.
+    IfNeeded,
+    /// The customer of a queue or campaign call, whose attribution would stay behind.
+    LastResort,
+    /// An agent, whose talk belongs to the queue of the call; or a caller who has proved nothing.
+    Never,
+}
+
+impl CallRow {
+    pub fn moves(&self, leg: &LegRow) -> Moves {
+        match &leg.role {
+            LegRole::Extension(_) | LegRole::Trunk(..) => Moves::Gladly,
+            LegRole::Caller if self.from.is_authenticated() => Moves::IfNeeded,
+            LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => Moves::Never,
+        }
+    }
+
+    /// The party at the far end of a leg, as another call names it.
+    pub fn role_after_move(&self, leg: &LegRow) -> LegRole {
+        let from = &self.from;
+        match (&leg.role, &from.extension, &from.trunk) {
+            (LegRole::Caller, Some(extension), _) => LegRole::Extension(extension.clone()),
+            (LegRole::Caller, None, Some(trunk)) => {
+                LegRole::Trunk(trunk.clone(), from.number.clone())
+            }
+            (role, ..) => role.clone(),
+        }
+    }
+}

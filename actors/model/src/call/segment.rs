@@ -1,0 +1,299 @@
+//! The parts of a call: who rang, waited, talked or held, with whom, and from when to when.
+//!
+//! They are worked out from the row whenever it has changed, and from nothing else, so that no stage
+//! has to report them. A record shows them as the story of the call.
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::call::{CallRow, DesiredLegState, ForwardInfo, LegRole, LegRow, ObservedLegState};
+use crate::ids::{Extension, QueueName};
+use crate::limits;
+use crate::time::TimeMs;
+
+named_enum! {
+    /// The kind of a part of a call.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SegmentKind {
+        /// The phones of `party` ring.
+        Ring = "ring",
+        /// `party` waits in a queue.
+        Queue = "queue",
+        /// Two parties hear each other.
+        Talk = "talk",
+        /// `party` holds the other one.
+        Hold = "hold",
+        /// `party` is parked.
+        Park = "park",
+        /// `party` asks another one before it passes the call on.
+        Consult = "consult",
+        /// `party` talks with several others, or is in a conference room.
+        Conference = "conference",
+    }
+}
+
+/// A part of a call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Segment {
+    /// Ringing, waiting, talking or holding.
+    pub kind: SegmentKind,
+    /// The party.
+    pub party: LegRole,
+    /// The other party, if there is one.
+    pub with: Option<LegRole>,
+    /// The queue in which the party waits.
+    pub queue: Option<QueueName>,
+    /// When it began.
+    pub from: TimeMs,
+    /// When it ended; `None` while it goes on.
+    pub to: Option<TimeMs>,
+    /// The party that hung up, declined or passed the other one on; `None` if the exchange ended it,
+    /// or if the call simply went on to its next part.
+    pub ended_by: Option<LegRole>,
+    /// The extensions that forwarded the call to this party or queue, the first one first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub forwarded_by: Vec<Extension>,
+}
+
+/// A part of a call that goes on now.
+struct Current<'a> {
+    kind: SegmentKind,
+    party: &'a LegRole,
+    with: Option<&'a LegRole>,
+    queue: Option<&'a QueueName>,
+    forwarded_by: Vec<Extension>,
+}
+
+impl Current<'_> {
+    fn is(&self, segment: &Segment) -> bool {
+        segment.to.is_none()
+            && self.kind == segment.kind
+            && *self.party == segment.party
+            && self.with == segment.with.as_ref()
+            && self.queue == segment.queue.as_ref()
+    }
+}
+
+impl Segment {
+    /// True while two parties are connected, even if one holds the other.
+    pub fn is_talk(&self) -> bool {
+        matches!(self.kind, SegmentKind::Talk | SegmentKind::Hold)
+    }
+}
+
+impl CallRow {
+    /// The segments of the call as they should be now; `None` if they already are.
+    pub fn updated_segments(&self, now: TimeMs) -> Option<Vec<Segment>> {
+        let current = self.current();
+        let is_over = |one: &Segment| one.to.is_none() && !current.iter().any(|now| now.is(one));
+        let has_begun = |one: &&Current<'_>| !self.segments.iter().any(|old| one.is(old));
+        let begun: Vec<&Current<'_>> = current.iter().filter(has_begun).collect();
+        if begun.is_empty() && !self.segments.iter().any(is_over) {
+            return None;
+        }
+        let mut segments = self.closed(is_over, now);
+        for one in begun {
+            make_room(&mut segments);
+            segments.push(Segment {
+                kind: one.kind,
+                party: one.party.clone(),
+                with: one.with.cloned(),
+                queue: one.queue.cloned(),
+                from: self.began(one.kind, now),
+                to: None,
+                ended_by: None,
+                forwarded_by: one.forwarded_by.clone(),
+            });
+        }
+        Some(segments)
+    }
+
+    /// The segments of a call that ends now.
+    pub(crate) fn final_segments(&self, now: TimeMs) -> Vec<Segment> {
+        self.closed(|one| one.to.is_none(), now)
+    }
+
+    /// The segments, of which those that are over get their end. A talk in which the caller never
+    /// got our answer was none, and is left out.
+    fn closed(&self, is_over: impl Fn(&Segment) -> bool, now: TimeMs) -> Vec<Segment> {
+        let was_passed_on = self
+            .transfers
+            .last()
+            .is_some_and(|last| last.talk.is_some());
+        let was_no_talk = self.answered_at.is_none() && !was_passed_on;
+        let mut segments = self.segments.clone();
+        segments.retain(|one| !(one.is_talk() && was_no_talk));
+        for one in segments.iter_mut().filter(|one| is_over(one)) {
+            let talked_until = self.talk_ended_at.filter(|_| one.is_talk());
+            one.to = Some(talked_until.unwrap_or(now).max(one.from));
+            one.ended_by = self.ended_by(one).cloned();
+        }
+        segments
+    }
+
+    fn current(&self) -> Vec<Current<'_>> {
+        let caller = self.caller().map(|leg| &leg.role);
+        let mut current = Vec::new();
+        let queue = self.visit.as_ref().map(|visit| &visit.queue);
+        if let Some(party) = caller.filter(|_| self.has_queue_position()) {
+            current.push(Current {
+                kind: SegmentKind::Queue,
+                party,
+                with: None,
+                queue,
+                forwarded_by: self
+                    .visit
+                    .as_ref()
+                    .map(|visit| visit.forwarded_by.clone())
+                    .unwrap_or_default(),
+            });
+        }
+        if let Some(party) = caller.filter(|_| self.parked_slot().is_some()) {
+            current.push(Current {
+                kind: SegmentKind::Park,
+                party,
+                with: None,
+                queue: None,
+                forwarded_by: Vec::new(),
+            });
+        }
+        if let Some((party, with)) = self.both_talking() {
+            let holder = if with.held && !party.held {
+                with
+            } else {
+                party
+            };
+            let other = if holder.id == party.id { with } else { party };
+            let is_held = party.held || with.held;
+            current.push(Current {
+                kind: if is_held {
+                    SegmentKind::Hold
+                } else {
+                    SegmentKind::Talk
+                },
+                party: &holder.role,
+                with: Some(&other.role),
+                queue: None,
+                forwarded_by: Vec::new(),
+            });
+        }
+        if self.is_multiparty() {
+            // Two phones of one extension are one party here.
+            let mut roles: Vec<&LegRole> = Vec::new();
+            for leg in self.connected_legs() {
+                if !roles.contains(&&leg.role) {
+                    roles.push(&leg.role);
+                }
+            }
+            current.extend(roles.into_iter().map(|party| Current {
+                kind: SegmentKind::Conference,
+                party,
+                with: None,
+                queue: None,
+                forwarded_by: Vec::new(),
+            }));
+        }
+        let asks = self.consulting_leg().and_then(|leg| self.leg(leg));
+        if let Some(asks) = asks {
+            let asked = self.consult_peer(asks.id).map(|leg| &leg.role);
+            let parts = [(SegmentKind::Hold, caller), (SegmentKind::Consult, asked)];
+            let parts = parts.into_iter().filter(|(_, with)| with.is_some());
+            current.extend(parts.map(|(kind, with)| Current {
+                kind,
+                party: &asks.role,
+                with,
+                queue: None,
+                forwarded_by: Vec::new(),
+            }));
+        }
+        // A party that asks is the one for which phones ring.
+        let rung_for = asks.map(|leg| &leg.role).or(caller);
+        let rings = |leg: &&LegRow| {
+            let is_rung = leg.target.is_some() && !leg.is_monitor();
+            is_rung && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
+                || leg.is_confirming()
+        };
+        for leg in self.legs.iter().filter(rings) {
+            let is_noted = current
+                .iter()
+                .any(|one| one.kind == SegmentKind::Ring && *one.party == leg.role);
+            if !is_noted {
+                current.push(Current {
+                    kind: SegmentKind::Ring,
+                    party: &leg.role,
+                    with: rung_for.filter(|other| **other != leg.role),
+                    queue: None,
+                    forwarded_by: forwarders(leg),
+                });
+            }
+        }
+        current
+    }
+
+    /// The two legs whose far ends hear each other, or would if neither held. It is one talk also while somebody
+    /// types secret digits.
+    fn both_talking(&self) -> Option<(&LegRow, &LegRow)> {
+        if self.whisper_leg().is_some() || self.is_multiparty() {
+            return None;
+        }
+        let talking = self.connected_legs().chain(self.secure_dtmf_legs());
+        let mut talking = talking.filter(|leg| leg.is_live());
+        talking.next().zip(talking.next())
+    }
+
+    /// When something began that goes on since the last change. An agent may hear an announcement
+    /// after the answer: the first talk counts from the answer.
+    fn began(&self, kind: SegmentKind, now: TimeMs) -> TimeMs {
+        let is_talk = matches!(kind, SegmentKind::Talk | SegmentKind::Hold);
+        let answered_at = self.answered_at.filter(|_| is_talk);
+        let is_later = |at: &TimeMs| {
+            let mut talks = self.segments.iter().filter(|one| one.is_talk());
+            talks.any(|one| one.from >= *at)
+        };
+        answered_at.filter(|at| !is_later(at)).unwrap_or(now)
+    }
+
+    /// The party that ended a segment by itself.
+    fn ended_by<'a>(&'a self, segment: &'a Segment) -> Option<&'a LegRole> {
+        let has_left = |role: &&LegRole| {
+            let mut own = self.legs.iter().filter(|leg| leg.role == **role).peekable();
+            own.peek().is_some()
+                && own.clone().all(|leg| !leg.is_live())
+                && own.any(|leg| !matches!(leg.want, DesiredLegState::End(_)))
+        };
+        let parties = [Some(&segment.party), segment.with.as_ref()];
+        let mut left = parties.into_iter().flatten().filter(has_left);
+        match (left.next(), left.next()) {
+            (Some(one), None) => Some(one),
+            (Some(_), Some(_)) => None,
+            (None, _) if segment.is_talk() => {
+                let last = self.transfers.last()?;
+                // A call that has joined another one is over, and yet nobody hung up.
+                let goes_on = !self.is_over() || self.joined.is_some();
+                let passed = last.at >= segment.from && goes_on;
+                let leg = self.leg(last.leg).filter(|_| passed)?;
+                Some(&leg.role)
+            }
+            (None, _) => None,
+        }
+    }
+}
+
+/// The extensions that forwarded the call to the far end of a leg.
+fn forwarders(leg: &LegRow) -> Vec<Extension> {
+    let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
+    let forwarders = forwarders.into_iter().flatten();
+    forwarders.map(|one| one.by).collect()
+}
+
+/// Forgets the oldest detail of a long call: a ring or a hold, or else its oldest part.
+fn make_room(segments: &mut Vec<Segment>) {
+    if segments.len() < limits::SEGMENTS_PER_CALL {
+        return;
+    }
+    let is_detail = |one: &Segment| {
+        one.to.is_some() && matches!(one.kind, SegmentKind::Ring | SegmentKind::Hold)
+    };
+    let oldest = segments.iter().position(is_detail).unwrap_or(0);
+    segments.remove(oldest);
+}

@@ -1,0 +1,53 @@
+//! An inbound call that awaits its ACK: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{AwaitingAck, OutageNotice, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, DesiredLegState, LegRow};
+use crate::call_state::CallState;
+use crate::ids::{Extension, LegId};
+
+impl StageView for AwaitingAck {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Queued
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+}
+
+impl CallRow {
+    /// The leg of a caller who enters a queue as soon as the ACK has come.
+    pub fn leg_awaiting_ack(&self) -> Option<LegId> {
+        let first = self.caller();
+        let first = first.filter(|_| matches!(self.stage, Stage::Arriving(_)));
+        first.map(|first| first.id)
+    }
+
+    /// Answers a caller, who then goes `to` a queue with the ACK.
+    pub fn await_ack(&mut self, to: AwaitingAck) {
+        self.stage = Stage::Arriving(to);
+        if let Some(first) = self.legs.first_mut() {
+            first.want = DesiredLegState::Answer;
+        }
+    }
+
+    /// Notes which extensions have forwarded the call to its queue.
+    pub fn set_forwarders(&mut self, by: Vec<Extension>) {
+        if let Stage::Arriving(arriving) = &mut self.stage {
+            arriving.forwarded_by = by;
+        } else if let Stage::Outage(OutageNotice {
+            next: Some(next), ..
+        }) = &mut self.stage
+        {
+            next.forwarded_by = by;
+        } else if let Some(visit) = &mut self.visit {
+            visit.forwarded_by = by;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! A bridged call: its audio and call state.
+
+use crate::acd::stages::waiting::waiting_audio;
+use crate::call::reconcile::{Audio, CallObserved, whisper_to_play};
+use crate::call::stage::{Bridged, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+use crate::ids::LegId;
+
+impl Stage {
+    /// The caller and the far end of this leg hear each other.
+    pub fn bridged(far: LegId) -> Self {
+        Self::Bridged(Bridged { far })
+    }
+}
+
+impl StageView for Bridged {
+    fn state(&self, call: &CallRow) -> CallState {
+        if call.is_held() {
+            CallState::Held
+        } else {
+            CallState::Bridged
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        match whisper_to_play(call, observed) {
+            // While the agent hears the announcement, the caller goes on hearing the queue's audio.
+            Some(_) if call.is_caller_leg(leg) => waiting_audio(call, observed),
+            Some(announcement) if call.whisper_leg() == Some(leg.id) => {
+                Audio::Whisper(announcement)
+            }
+            _ => bridged_audio(call, leg),
+        }
+    }
+
+    fn survives_failover(&self, call: &CallRow) -> bool {
+        call.leg(self.far).is_some_and(LegRow::is_resumable)
+    }
+
+    fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
+        if !call.caller().is_some_and(LegRow::is_live) {
+            return Some("caller");
+        }
+        let here = call.connected_legs().filter(|leg| leg.is_live()).count();
+        (here < 2).then_some("far end")
+    }
+}
+
+/// The audio for a leg of a bridge: the other leg, unless one of the two holds.
+fn bridged_audio(row: &CallRow, leg: &LegRow) -> Audio {
+    match row.peers(leg.id).next() {
+        _ if leg.held => Audio::Silence,
+        Some(other) if other.recovery_until.is_some() => row.hold_audio(),
+        Some(other) if other.held => row.hold_music.map_or(Audio::Silence, Audio::Music),
+        Some(other) => Audio::Bridge(other.id),
+        None => Audio::Silence,
+    }
+}

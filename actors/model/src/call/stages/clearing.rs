@@ -1,0 +1,42 @@
+//! A call being cleared: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, Cause, Disposition, LegRow};
+use crate::call_state::CallState;
+
+/// The call is over; its legs are being ended.
+pub struct Clearing;
+
+impl StageView for Clearing {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Clearing
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+}
+
+impl CallRow {
+    /// The result for the CDR. A caller who is cleared out of a queue has abandoned it, whichever rule did it.
+    pub fn recorded_ending(&self, ending: (Disposition, Cause)) -> (Disposition, Cause) {
+        match ending.0 {
+            Disposition::Rejected | Disposition::Failed | Disposition::NoAnswer
+                if self.is_waiting() =>
+            {
+                (Disposition::Abandoned, ending.1)
+            }
+            Disposition::Answered if self.is_failed_bot_call() => (Disposition::Failed, ending.1),
+            _ => ending,
+        }
+    }
+}

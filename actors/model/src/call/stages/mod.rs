@@ -1,0 +1,89 @@
+//! The audio and call state of each stage. The engine has their reactions to events.
+
+mod announcement;
+mod arriving;
+mod bridged;
+pub mod clearing;
+mod error_tone;
+mod failure;
+pub(crate) mod playback;
+mod ringing;
+
+use crate::acd::stages::waiting;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::Stage;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+
+/// What follows from a stage's data alone, without the rest of the state.
+pub trait StageView {
+    /// The state of the call, as lists name it.
+    fn state(&self, call: &CallRow) -> CallState;
+
+    /// The audio that a leg should hear.
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio;
+
+    /// Whether a phone that loses its dialog in a failover is redialled.
+    fn redials_lost_legs(&self) -> bool {
+        true
+    }
+
+    /// True when another node can go on with the call if it can resume the caller's leg.
+    fn survives_failover(&self, call: &CallRow) -> bool;
+
+    /// The party that the call cannot be without in this stage, if it has left.
+    fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
+        let is_here = call.caller().is_some_and(LegRow::is_live);
+        (!is_here).then_some("caller")
+    }
+}
+
+impl Stage {
+    /// The audio and the call state of this stage.
+    pub fn view(&self) -> &dyn StageView {
+        match self {
+            Self::Ringing(stage) => stage,
+            Self::Waiting => &waiting::Waiting,
+            Self::Bridged(stage) => stage,
+            Self::Confirming(stage) => stage,
+            Self::Clearing => &clearing::Clearing,
+            Self::Telling(stage) => stage,
+            Self::Dialling(stage) => stage,
+            Self::Offering(stage) => stage,
+            Self::Originating(stage) => stage,
+            Self::Preview(stage) => stage,
+            Self::Outdial(stage) => stage,
+            Self::Detecting(stage) => stage,
+            Self::Connecting(stage) => stage,
+            Self::AbandonMessage(stage) => stage,
+            Self::Pickup(stage) => stage,
+            Self::Parked(stage) => stage,
+            Self::SlotReserved(stage) => stage,
+            Self::Paging(stage) => stage,
+            Self::EchoTest(stage) => stage,
+            Self::Training(stage) => stage,
+            Self::Fax(stage) => stage,
+            Self::Outage(stage) => stage,
+            Self::Consulting(stage) => stage,
+            Self::Conference(stage) => stage,
+            Self::ConferencePin(stage) => stage,
+            Self::Replaying(stage) => stage,
+            Self::Ivr(stage) => stage.as_ref(),
+            Self::TtsPreview(stage) => stage,
+            Self::VoicemailDeposit(stage) => stage,
+            Self::VoicemailRetrieval(stage) => stage,
+            Self::VoicemailPreview(stage) => stage,
+            Self::Reporting(stage) => stage,
+            Self::HotDesk(stage) => stage,
+            Self::SecureDtmf(stage) => stage,
+            Self::Arriving(stage) => stage,
+        }
+    }
+}
+
+impl CallRow {
+    /// Its state, as lists name it.
+    pub fn state(&self) -> CallState {
+        self.stage.view().state(self)
+    }
+}

@@ -1,0 +1,114 @@
+//! A ringing call: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Ringing, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow, ObservedLegState};
+use crate::call_state::CallState;
+use crate::pbx::ring_group::GroupRing;
+use crate::time::TimeMs;
+
+impl Stage {
+    /// Phones of the dialled party ring, until `until` at the latest.
+    pub fn ringing(until: TimeMs) -> Self {
+        Self::Ringing(Ringing {
+            until,
+            ..Ringing::default()
+        })
+    }
+
+    /// Members of a ring group ring, until `until` at the latest.
+    pub fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
+        let group = Some(group);
+        Self::Ringing(Ringing {
+            until,
+            group,
+            ..Ringing::default()
+        })
+    }
+}
+
+impl Ringing {
+    /// True for a ring group or Follow Me, whose phones' own forwarding and timeouts do not apply.
+    pub fn is_list(&self) -> bool {
+        self.group.is_some() || self.follow_me.is_some()
+    }
+}
+
+impl CallRow {
+    /// The state of a call that rings.
+    pub fn ringing(&self) -> Option<&Ringing> {
+        match &self.stage {
+            Stage::Ringing(ringing) => Some(ringing),
+            _ => None,
+        }
+    }
+
+    pub fn ringing_mut(&mut self) -> Option<&mut Ringing> {
+        match &mut self.stage {
+            Stage::Ringing(ringing) => Some(ringing),
+            _ => None,
+        }
+    }
+
+    /// True while phones ring that may forward the call.
+    pub fn may_forward(&self) -> bool {
+        self.ringing().is_some_and(|ringing| !ringing.is_list())
+    }
+
+    /// True while an external leg waits to be redialled after a node failure.
+    pub fn awaits_redial(&self) -> bool {
+        self.ringing()
+            .is_some_and(|ringing| !ringing.redial.is_empty())
+    }
+}
+
+impl StageView for Ringing {
+    fn state(&self, call: &CallRow) -> CallState {
+        if call.is_transferring() {
+            CallState::Transferring
+        } else {
+            CallState::Ringing
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        let consulting = call.consulting_leg();
+        let early = observed.early.and_then(|early| call.leg(early));
+        let early =
+            early.filter(|early| early.seen == ObservedLegState::Fresh && early.id != leg.id);
+        let progress = early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id));
+        let has_early_session = observed
+            .legs
+            .get(&leg.id)
+            .is_some_and(|seen| seen.told_early);
+        match call.caller() {
+            // Attended transfer: the party that consults hears the ringing tone or early media.
+            _ if consulting == Some(leg.id) => progress,
+            // The exchange has rung the caller first. The caller now hears the ringing tone or early media.
+            Some(caller) if caller.id == leg.id && call.was_originated() => progress,
+            // Sent on from a queue, or passed on: the caller was answered before, and hears music
+            // until the next answer.
+            Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => {
+                call.hold_audio()
+            }
+            // After our 183 the phone makes no ringback of its own, even if the early media has ended.
+            Some(caller) if caller.id == leg.id && has_early_session => progress,
+            Some(caller) if caller.id == leg.id => {
+                observed.early.map_or(Audio::Silence, Audio::Bridge)
+            }
+            // The new leg with early media is bridged. A party that has passed the caller on gets silence.
+            Some(caller)
+                if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh =>
+            {
+                Audio::Bridge(consulting.unwrap_or(caller.id))
+            }
+            _ => Audio::Silence,
+        }
+    }
+
+    fn survives_failover(&self, call: &CallRow) -> bool {
+        // A customer who is called for a campaign would be rung a second time.
+        !call.is_dialling_task()
+    }
+}

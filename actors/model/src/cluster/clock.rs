@@ -1,0 +1,153 @@
+//! The replicated part of cluster time: the date's offset from the stamps, and how much of the date is proven.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ports::time::{OUTAGE_MS_MAX, StepCause};
+use crate::time::TimeMs;
+
+/// A running cluster's date may jump this far ahead without an operator, as when NTP corrects a drifted clock.
+pub const JUMP_MS_MAX: u64 = 3_600_000;
+
+/// Reversals that are remembered; beyond this the smallest is dropped. Every entry rewrites them.
+const REVERSALS_MAX: usize = 16;
+
+/// What the steps of the date have left behind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockRow {
+    /// The date minus the stamp.
+    pub offset_ms: i64,
+    /// Plausible downtime that retention has yet to catch up with.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lag_ms: u64,
+    /// Jumps that retention ignores until an operator confirms the date.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub unconfirmed_ms: u64,
+    /// Backward steps, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub reversals: Vec<ClockReversal>,
+    /// The business hours were computed for a later date.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_stale_hours: bool,
+    /// Campaign tasks and cases are being moved back after a correction.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sweep: Option<RedateSweep>,
+}
+
+/// A backward step. Either the date before it or the one after it was wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Reversal")]
+pub struct ClockReversal {
+    /// Ids from this one on were minted after it.
+    pub first_id: u64,
+    /// The date after it.
+    pub to: TimeMs,
+    /// Its size.
+    pub by_ms: u64,
+    /// The part that did not undo an unproven forward step.
+    pub lost_ms: u64,
+    /// How much of that later steps have restored.
+    pub regained_ms: u64,
+    /// The date before the last of those steps. Rows from `to` until then may be backdated by `regained_ms`.
+    pub until: TimeMs,
+}
+
+/// The progress of moving campaign tasks, and then cases, back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RedateSweep {
+    /// The size of the correction.
+    pub by_ms: u64,
+    /// The tasks are done.
+    pub is_at_cases: bool,
+    /// The last key examined.
+    #[serde(with = "crate::encoding::bytes")]
+    pub after: Vec<u8>,
+    /// When the next page is due.
+    pub next_at: TimeMs,
+}
+
+impl ClockRow {
+    /// True while a jump awaits an operator.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.unconfirmed_ms > 0
+    }
+
+    /// The date of a stamp.
+    pub fn date_of(&self, stamp_ms: u64) -> TimeMs {
+        TimeMs(stamp_ms.saturating_add_signed(self.offset_ms))
+    }
+
+    /// The stamp of a date.
+    pub fn stamp_of(&self, date: TimeMs) -> u64 {
+        date.0
+            .saturating_add_signed(self.offset_ms.saturating_neg())
+    }
+
+    /// The time from which retention counts for a row dated `at`. `id` is given if it was minted at that time.
+    pub fn written_at(&self, id: Option<u64>, at: TimeMs) -> TimeMs {
+        self.reversals.iter().fold(at, |at, step| {
+            if id.is_some_and(|id| id < step.first_id) {
+                // A row from the future would block the expiry of all later ones.
+                at.min(step.to.plus(step.regained_ms))
+            } else if (step.to..=step.until).contains(&at) {
+                at.plus(step.regained_ms)
+            } else {
+                at
+            }
+        })
+    }
+
+    /// Accounts for a forward step from `from`. Returns the part that restores earlier reversals.
+    pub fn step_forward(&mut self, from: TimeMs, by_ms: u64, cause: StepCause) -> u64 {
+        let mut left = by_ms;
+        for step in self.reversals.iter_mut().rev() {
+            let part = left.min(step.lost_ms - step.regained_ms);
+            if part > 0 {
+                step.regained_ms += part;
+                step.until = step.until.max(from.plus(by_ms - left));
+                left -= part;
+            }
+        }
+        let is_unexplained = cause == StepCause::Jump && left > JUMP_MS_MAX;
+        if is_unexplained || self.lag_ms.saturating_add(by_ms) > OUTAGE_MS_MAX {
+            self.unconfirmed_ms = self.unconfirmed_ms.saturating_add(by_ms);
+        } else {
+            self.lag_ms += by_ms;
+        }
+        by_ms - left
+    }
+
+    /// Accounts for a backward step to `to`. Returns the part that undoes unproven forward steps.
+    pub fn step_back(&mut self, to: TimeMs, by_ms: u64, first_id: u64) -> u64 {
+        let mut lost_ms = by_ms;
+        cancel(&mut lost_ms, &mut self.unconfirmed_ms);
+        cancel(&mut lost_ms, &mut self.lag_ms);
+        // What remains of a corrected jump is the real downtime.
+        if self.unconfirmed_ms <= by_ms.min(OUTAGE_MS_MAX) {
+            self.lag_ms += std::mem::take(&mut self.unconfirmed_ms);
+        }
+        let mut undone = by_ms - lost_ms;
+        for step in &mut self.reversals {
+            cancel(&mut undone, &mut step.regained_ms);
+        }
+        self.reversals.push(ClockReversal {
+            first_id,
+            to,
+            by_ms,
+            lost_ms,
+            regained_ms: 0,
+            until: to,
+        });
+        if self.reversals.len() > REVERSALS_MAX {
+            let smallest = self.reversals.iter().copied().min_by_key(|step| step.by_ms);
+            self.reversals.retain(|step| Some(*step) != smallest);
+        }
+        by_ms - lost_ms
+    }
+}
+
+/// Subtracts the smaller amount from both.
+fn cancel(one: &mut u64, other: &mut u64) {
+    let common = (*one).min(*other);
+    *one -= common;
+    *other -= common;
+}

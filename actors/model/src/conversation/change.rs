@@ -1,0 +1,436 @@
+//! The commands that change conversations, their reply, and their wake-ups.
+
+use serde::{Deserialize, Serialize};
+
+use super::message::check_sizes;
+use super::{
+    Attachment, ConversationParty, FailedRecipient, MessageContent, MessageId, MessageSender,
+};
+use crate::ids::{
+    AccountId, AgentId, AttachmentId, BlobId, CampaignName, CaseId, CustomerId, InteractionId,
+    QueueName,
+};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// What becomes of an inbound message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Routing")]
+pub enum InboundRouting {
+    /// An agent gets it.
+    #[default]
+    Queue,
+    /// The same, but nobody waits at the other end, so calls may interrupt it: a chat's offline form.
+    Offline,
+    /// It is stored and opens nothing, like an auto-reply or an opt-out.
+    Store,
+    /// It is unreadable for this reason, and is listed as a problem.
+    SetAside(String),
+    /// It becomes a conversation of its own, closed as spam.
+    Spam,
+    /// It predates the account, and is stored in a closed conversation.
+    History {
+        /// Its original date.
+        at: crate::time::TimeMs,
+        /// The account sent it to `from`.
+        is_sent: bool,
+    },
+}
+
+impl InboundRouting {
+    /// True for spam and history, which have no effect but to be stored.
+    pub fn is_unrouted(&self) -> bool {
+        matches!(self, Self::Spam | Self::History { .. })
+    }
+}
+
+/// A message from an external party.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Inbound")]
+pub struct InboundMessage {
+    /// The receiving account. A fax needs no configured account if `queue` is set.
+    pub account: AccountId,
+    /// The sender.
+    pub from: ConversationParty,
+    /// The subject of a new conversation.
+    pub subject: String,
+    /// The body.
+    pub content: MessageContent,
+    /// The source's id, unique per account and sender. A repeated id stores only the cursor.
+    pub dedup: Option<String>,
+    /// The account's new cursor.
+    pub cursor: Option<String>,
+    /// The conversation to continue, if its account and address match.
+    pub conversation: Option<InteractionId>,
+    /// Threading keys, per account and address. The first known one selects the conversation; all then lead to it.
+    pub thread: Vec<String>,
+    /// The queue of a new conversation, instead of the account's.
+    pub queue: Option<QueueName>,
+    /// The priority of a new conversation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub priority: i64,
+    /// Whether an agent gets it.
+    pub routing: InboundRouting,
+    /// If it opens a new conversation, the account's auto-reply is queued in the same commit.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub acknowledge: bool,
+}
+
+/// A message that starts a conversation, or joins the party's open SMS or messenger conversation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Outbound")]
+pub struct OutboundMessage {
+    /// The sending account.
+    pub account: AccountId,
+    /// The recipient.
+    pub to: ConversationParty,
+    /// The subject.
+    pub subject: String,
+    /// The body.
+    pub content: MessageContent,
+    /// Its origin. A reply is routed to that agent first.
+    pub sender: MessageSender,
+    /// An idempotency key, unique per account and recipient.
+    pub dedup: Option<String>,
+    /// The customer, if not the one with this address.
+    pub customer: Option<CustomerId>,
+    /// The case to link.
+    pub case: Option<CaseId>,
+    /// The campaign that sends it.
+    pub campaign: Option<CampaignName>,
+    /// The queue of a new conversation, instead of the account's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue: Option<QueueName>,
+}
+
+/// The result of an attempt to send.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SendResult {
+    /// Accepted, with the provider's id of each part. Receipts and threading keys may name them.
+    Sent(Vec<String>),
+    /// Certainly not sent; try again.
+    Retry {
+        /// The backoff.
+        after_ms: u64,
+        /// The reason.
+        error: String,
+    },
+    /// Rejected permanently.
+    Failed(String),
+    /// Possibly sent.
+    Unknown(String),
+    /// Like `Retry`, but the provider may be at fault, so the attempt does not count.
+    Released {
+        /// The backoff.
+        after_ms: u64,
+        /// The reason.
+        error: String,
+    },
+}
+
+impl SendResult {
+    /// The nearest result that a feature level knows.
+    #[must_use]
+    pub fn at_level(self, level: u32) -> Self {
+        match self {
+            Self::Released { after_ms, error } if level < 3 => Self::Retry { after_ms, error },
+            known => known,
+        }
+    }
+}
+
+/// An operation on one conversation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConversationAction {
+    /// Accepts the offer.
+    Accept,
+    /// Declines the offer.
+    Decline,
+    /// Adds a reply or an internal note.
+    Send {
+        /// Its origin.
+        sender: MessageSender,
+        /// Its body.
+        content: MessageContent,
+        /// An idempotency key.
+        dedup: Option<String>,
+    },
+    /// Saves the draft; an empty one deletes it.
+    Draft(MessageContent),
+    /// Transfers it to a queue, reopening it if necessary.
+    ToQueue(QueueName),
+    /// Assigns it to an agent, reopening it if necessary.
+    ToAgent(AgentId),
+    /// Links a customer or a case.
+    Link {
+        /// The customer.
+        customer: Option<CustomerId>,
+        /// The case.
+        case: Option<CaseId>,
+    },
+    /// Replaces the answers to the named agent script; none deletes them.
+    Script(String, Vec<String>),
+    /// Closes it.
+    Close {
+        /// The outcome.
+        outcome: Option<String>,
+        /// The note for the timeline.
+        note: String,
+    },
+    /// The customer ends it.
+    Leave,
+    /// The customer answers the survey, with 1 to 5.
+    Rate(u8),
+    /// Resends a failed or unknown message, or queues a set-aside one for an agent.
+    Retry(u32),
+    /// Resends a failed or unknown e-mail to a corrected address.
+    Readdress {
+        /// The message.
+        seq: u32,
+        /// The wrong address, if several recipients lack the message.
+        replaces: Option<String>,
+        /// The corrected address.
+        to: String,
+    },
+    /// Acknowledges such a message.
+    Dismiss(u32),
+    /// Deletes it with its messages and attachments.
+    Delete,
+    /// Parks it until the other side writes.
+    Pending,
+    /// Parks it until this time, or until the other side writes.
+    Snooze(TimeMs),
+    /// Gives a parked or closed one to the acting agent, or else routes it.
+    Resume,
+    /// Makes this agent its owner, even if busy or signed out.
+    Assign(AgentId),
+    /// Moves its messages to this conversation, and closes it.
+    Merge(InteractionId),
+    /// Closes it as spam.
+    Spam,
+}
+
+/// A side of web chat whose connection affects routing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "ChatParticipant")]
+pub enum Participant {
+    /// An agent's inbox.
+    Agent(AgentId),
+    /// The visitor of a chat.
+    Visitor(InteractionId),
+}
+
+/// A change of conversations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConversationChange {
+    /// Stores an inbound message.
+    Receive(InboundMessage),
+    /// Queues an outbound message.
+    Start(OutboundMessage),
+    /// Operates on one conversation.
+    Act {
+        /// The conversation.
+        id: InteractionId,
+        /// The acting agent, who must hold it; `None` for supervisors and channels.
+        agent: Option<AgentId>,
+        /// The operation.
+        action: ConversationAction,
+    },
+    /// Records parts of an SMS, an opt-out or an opt-in.
+    Sms(super::sms::SmsChange),
+    /// Sets an account's cursor.
+    Cursor(AccountId, String),
+    /// Sets a mailbox's import state, if its revision is the next one.
+    MailImport(AccountId, Box<super::MailImport>),
+    /// Claims the messages that are due.
+    Claim {
+        /// The account.
+        account: AccountId,
+        /// The batch size.
+        max: u32,
+        /// The time to settle them in.
+        lease_ms: u64,
+        /// The receiver deduplicates, so a message with an expired lease is claimed again instead of becoming unknown.
+        resend: bool,
+    },
+    /// Records the result of an attempt by this account.
+    Settle(AccountId, MessageId, SendResult),
+    /// Records that an e-mail was accepted under these ids, except for some recipients.
+    Rejected(AccountId, MessageId, Vec<String>, Vec<FailedRecipient>),
+    /// Records the bounces of an e-mail with several recipients.
+    Bounced(AccountId, MessageId, Vec<FailedRecipient>),
+    /// Records a delivery receipt.
+    Receipt {
+        /// The account.
+        account: AccountId,
+        /// The provider's id.
+        part: String,
+        /// Why it was not delivered.
+        error: Option<String>,
+    },
+    /// Stores a piece of an attachment in rows. Offset 0 mints its id.
+    Upload {
+        /// The file.
+        file: Attachment,
+        /// Its conversation, if already known.
+        conversation: Option<InteractionId>,
+        /// The position of `bytes` in the file.
+        offset: u64,
+        /// [`limits::UPLOAD_BYTES`], or the rest of the file.
+        #[serde(with = "crate::encoding::bytes")]
+        bytes: Vec<u8>,
+    },
+    /// Mints the id under which nodes store a file of this size. The row protects it from garbage collection.
+    ReserveUpload(u64),
+    /// Makes a reserved attachment usable, once a majority of the voters has its file on disk.
+    CompleteUpload {
+        /// The attachment, with the reserved id and size.
+        file: Attachment,
+        /// Its conversation, if already known.
+        conversation: Option<InteractionId>,
+        /// BLAKE3 of the content.
+        hash: BlobId,
+    },
+    /// Deletes a reservation. A completed upload stays.
+    AbortUpload(AttachmentId),
+    /// Records who has connected (true) or disconnected. Unknown participants are ignored.
+    Presence(Vec<(Participant, bool)>),
+}
+
+impl ConversationChange {
+    /// False for routine traffic, which the transcript records and which would flood the audit log.
+    pub fn is_audited(&self) -> bool {
+        match self {
+            Self::Act { action, .. } => !matches!(
+                action,
+                ConversationAction::Send { .. }
+                    | ConversationAction::Draft(_)
+                    | ConversationAction::Script(..)
+            ),
+            other => matches!(other, Self::Start(_)),
+        }
+    }
+
+    /// Checks the size limits.
+    ///
+    /// # Errors
+    /// The limit that is exceeded.
+    pub fn check(&self) -> Result<(), String> {
+        match self {
+            Self::Receive(new) => {
+                check_envelope(&new.from, &new.subject, &new.content)?;
+                let keys = new.thread.iter().chain(&new.dedup).chain(&new.cursor);
+                check_keys(new.thread.len(), keys)
+            }
+            Self::Start(new) => {
+                check_envelope(&new.to, &new.subject, &new.content)?;
+                check_keys(0, new.dedup.iter())
+            }
+            Self::Act {
+                action: ConversationAction::Send { content, dedup, .. },
+                ..
+            } => content.check().and(check_keys(0, dedup.iter())),
+            Self::Act {
+                action: ConversationAction::Draft(content),
+                ..
+            } => content.check(),
+            Self::Act {
+                action: ConversationAction::Close { note, .. },
+                ..
+            } => check_sizes(&[("bytes of note", note.len(), limits::NOTE_BYTES)]),
+            Self::Cursor(_, key) | Self::Receipt { part: key, .. } => {
+                check_keys(0, std::iter::once(key))
+            }
+            Self::Settle(_, _, SendResult::Sent(parts))
+            | Self::Sms(super::sms::SmsChange::Accepted(_, _, parts)) => {
+                check_keys(parts.len(), parts.iter())
+            }
+            Self::MailImport(_, import) => check_keys(0, std::iter::once(&import.folder)),
+            Self::Presence(changes) => check_sizes(&[(
+                "presence changes",
+                changes.len(),
+                limits::CONVERSATION_BATCH,
+            )]),
+            Self::Rejected(_, _, _, failed) | Self::Bounced(_, _, failed) => check_keys(
+                failed.len(),
+                failed.iter().flat_map(|one| [&one.address, &one.error]),
+            ),
+            Self::Act {
+                action: ConversationAction::Readdress { to, .. },
+                ..
+            } => check_sizes(&[("bytes of address", to.len(), limits::LABEL_BYTES)]),
+            Self::ReserveUpload(bytes) => check_sizes(&[(
+                "bytes of attachment",
+                usize::try_from(*bytes).unwrap_or(usize::MAX),
+                limits::ATTACHMENT_BYTES,
+            )]),
+            Self::Upload { file, .. } | Self::CompleteUpload { file, .. } => check_sizes(&[
+                ("bytes of file name", file.name.len(), limits::LABEL_BYTES),
+                (
+                    "bytes of media type",
+                    file.media_type.len(),
+                    limits::LABEL_BYTES,
+                ),
+                (
+                    "bytes of attachment",
+                    usize::try_from(file.bytes).unwrap_or(usize::MAX),
+                    limits::ATTACHMENT_BYTES,
+                ),
+            ]),
+            Self::Act { .. }
+            | Self::Claim { .. }
+            | Self::Settle(..)
+            | Self::Sms(_)
+            | Self::AbortUpload(_) => Ok(()),
+        }
+    }
+}
+
+pub fn check_envelope(
+    party: &ConversationParty,
+    subject: &str,
+    content: &MessageContent,
+) -> Result<(), String> {
+    content.check()?;
+    check_sizes(&[
+        (
+            "bytes of address",
+            party.address.len().max(party.claimed.len()),
+            limits::LABEL_BYTES,
+        ),
+        ("bytes of name", party.name.len(), limits::LABEL_BYTES),
+        ("bytes of subject", subject.len(), limits::LABEL_BYTES),
+    ])
+}
+
+fn check_keys<'k>(count: usize, keys: impl Iterator<Item = &'k String>) -> Result<(), String> {
+    let longest = keys.map(String::len).max().unwrap_or(0);
+    check_sizes(&[
+        ("ids", count, limits::THREAD_KEYS),
+        ("bytes of id", longest, limits::LABEL_BYTES),
+    ])
+}
+
+/// The reply to a [`ConversationChange`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConversationReply {
+    /// The log index of the change.
+    pub index: u64,
+    /// The message that was stored or updated.
+    pub message: MessageId,
+    /// It had been stored before.
+    pub duplicate: bool,
+    /// The claimed messages.
+    pub claimed: Vec<MessageId>,
+    /// The uploaded attachment.
+    pub attachment: AttachmentId,
+}
+
+/// The subject of a wake-up.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WakeTopic {
+    /// A conversation or one of its messages.
+    Conversation(InteractionId),
+    /// Any conversation that this agent holds, or held until now.
+    Inbox(AgentId),
+}

@@ -1,0 +1,133 @@
+//! What is derived from open conversations, so that no command scans them; and the work that a command leaves behind.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
+use crate::acd::dispatch::Dispatch;
+use crate::acd::waiting_line::WaitingLine;
+use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
+use crate::time::TimeMs;
+
+/// The indexes of open conversations.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct ConversationIndex {
+    /// The ACD pools of each channel in use.
+    pub lanes: BTreeMap<Medium, Dispatch>,
+    pub lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
+    /// Waiting chats by queue entry. Their lines order them by seniority, which survives a requeue.
+    pub chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
+    /// Grouped by everything that their release depends on.
+    pub deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
+    /// Without the parked ones.
+    pub open: BTreeMap<(TenantId, AccountId), usize>,
+    pub parked: BTreeMap<(TenantId, AccountId), usize>,
+    pub owned: BTreeMap<(TenantId, AgentId), BTreeSet<InteractionId>>,
+}
+
+impl ConversationIndex {
+    pub fn insert(&mut self, row: &ConversationRow) {
+        if let Some(owner) = row.owner_id() {
+            let key = (row.tenant.clone(), owner.clone());
+            self.owned.entry(key).or_default().insert(row.id);
+        }
+        *self
+            .counts_for(row)
+            .entry((row.tenant.clone(), row.account.clone()))
+            .or_default() += 1;
+        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
+            let line = self
+                .lines
+                .entry(((row.tenant.clone(), row.queue.clone()), row.medium()))
+                .or_default();
+            line.insert(visit.priority, visit.since, visit.order);
+            if row.medium() == Medium::Chat {
+                self.chat_entries
+                    .entry((row.tenant.clone(), row.queue.clone()))
+                    .or_default()
+                    .insert((visit.entered_at, row.id));
+            }
+        }
+        if row.phase == ConversationPhase::Deferred {
+            self.deferred
+                .entry((row.tenant.clone(), row.account.clone(), row.queue.clone()))
+                .or_default()
+                .insert(row.id);
+        }
+    }
+
+    pub fn remove(&mut self, row: &ConversationRow) {
+        if let Some(owner) = row.owner_id() {
+            shrink(
+                &mut self.owned,
+                &(row.tenant.clone(), owner.clone()),
+                |ids| {
+                    ids.remove(&row.id);
+                    ids.is_empty()
+                },
+            );
+        }
+        shrink(
+            self.counts_for(row),
+            &(row.tenant.clone(), row.account.clone()),
+            |count| {
+                *count -= 1;
+                *count == 0
+            },
+        );
+        if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
+            shrink(
+                &mut self.chat_entries,
+                &(row.tenant.clone(), row.queue.clone()),
+                |chats| {
+                    chats.remove(&(visit.entered_at, row.id));
+                    chats.is_empty()
+                },
+            );
+            shrink(
+                &mut self.lines,
+                &((row.tenant.clone(), row.queue.clone()), row.medium()),
+                |line| {
+                    line.remove(visit.priority, visit.since, visit.order);
+                    line.is_empty()
+                },
+            );
+        }
+        shrink(
+            &mut self.deferred,
+            &(row.tenant.clone(), row.account.clone(), row.queue.clone()),
+            |ids| {
+                ids.remove(&row.id);
+                ids.is_empty()
+            },
+        );
+    }
+
+    fn counts_for(&mut self, row: &ConversationRow) -> &mut BTreeMap<(TenantId, AccountId), usize> {
+        match row.is_parked() {
+            true => &mut self.parked,
+            false => &mut self.open,
+        }
+    }
+}
+
+/// Changes an entry, and removes it if `change` reports it empty.
+fn shrink<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K, change: impl FnOnce(&mut V) -> bool) {
+    if map.get_mut(key).is_some_and(change) {
+        map.remove(key);
+    }
+}
+
+/// Input of the follow-up rules.
+#[derive(Debug, Default)]
+pub struct PendingConversationWork {
+    /// Conversations whose deadline, agent or configuration needs checking.
+    pub review: BTreeSet<InteractionId>,
+    /// Messages from rules that have no access to stored rows.
+    pub outbound: Vec<(TenantId, OutboundMessage)>,
+    /// Conversations in which a reply has failed.
+    pub bounced: BTreeSet<InteractionId>,
+    /// Retention is due.
+    pub prune: bool,
+    /// Tenants whose customers are being indexed by e-mail address.
+    pub backfill: BTreeSet<TenantId>,
+}

@@ -1,0 +1,290 @@
+//! Appointments at service stations. They are part of their case, and so share its scope, retention and erasure.
+//!
+//! The proposer turns a station's local hours into slots, because `apply` has no time zone database. `apply` enforces
+//! the capacity.
+
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+use strowger_types::named_enum;
+
+use super::index::{PAGE, at, id_of, named, time_of};
+use super::{Case, CaseTrigger, SlaDuration, read_case};
+use crate::ids::{CaseId, ClientName, HoursName, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
+
+/// The case field that follows the station of a booking, if the case type has it.
+pub const STATION_FIELD: &str = "station";
+
+/// The message header that names the booking it announces.
+pub const BOOKING_HEADER: &str = "booking";
+
+/// A place that takes appointments.
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StationSpec {
+    /// The display name.
+    pub title: String,
+    /// The business hours that are divided into slots, in their own time zone.
+    #[default(HoursName::from(""))]
+    pub hours: HoursName,
+    /// The length of a slot, at most a day.
+    #[default(SlaDuration::hours(1))]
+    pub slot: SlaDuration,
+    /// Bookings per slot.
+    #[default(1)]
+    pub capacity: u32,
+    /// How many days ahead slots are offered.
+    #[default(60)]
+    pub horizon_days: u32,
+    /// The minimum time between a booking and its slot.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notice: Option<SlaDuration>,
+    /// How long before the slot the reminder is due.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub remind: Option<SlaDuration>,
+    /// How long after the slot an appointment without an outcome becomes a no-show.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub no_show_after: Option<SlaDuration>,
+    /// The only client whose cases it takes.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+}
+
+named_enum! {
+    /// The state of an appointment.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum AppointmentState {
+        /// It holds a place in its slot.
+        Booked = "booked",
+        /// It took place.
+        Completed = "completed",
+        /// The customer did not attend.
+        NoShow = "no_show",
+        /// It was called off.
+        Cancelled = "cancelled",
+    }
+}
+
+/// A booking.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Appointment {
+    /// The station, which may have left the site since.
+    pub station: String,
+    /// The start of its slot.
+    pub start: TimeMs,
+    /// The end of its slot.
+    pub end: TimeMs,
+    /// The start in the station's time zone, as the customer was told it.
+    pub local_start: String,
+    /// The state.
+    pub state: AppointmentState,
+    /// When it was first booked.
+    pub booked_at: TimeMs,
+    /// How often it was moved.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub rescheduled: u32,
+    /// When the reminder is due.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub remind_at: Option<TimeMs>,
+    /// When it becomes a no-show.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub no_show_at: Option<TimeMs>,
+}
+
+impl Appointment {
+    /// True until it has an outcome or is cancelled.
+    pub fn is_booked(&self) -> bool {
+        self.state == AppointmentState::Booked
+    }
+}
+
+/// A slot to book.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppointmentSlot {
+    /// The station.
+    pub station: String,
+    /// The start.
+    pub start: TimeMs,
+    /// The start in the station's time zone, such as `2027-01-04 09:00`.
+    pub local_start: String,
+}
+
+/// A change of a case's appointment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AppointmentChange {
+    /// Books one.
+    Book(AppointmentSlot),
+    /// Moves the booked one. It keeps its slot if that is refused.
+    Reschedule(AppointmentSlot),
+    /// Cancels it.
+    Cancel,
+    /// Records that it took place. This also corrects a no-show.
+    Complete,
+    /// Records a no-show.
+    NoShow,
+}
+
+/// Why an appointment change is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum AppointmentError {
+    /// The capacity is used up.
+    #[error("the slot is fully booked")]
+    SlotFull,
+    /// The slot is not in the future.
+    #[error("the slot has already started")]
+    SlotStarted,
+    /// A case has one booking at a time.
+    #[error("the case already has an appointment: reschedule it, cancel it or record its outcome")]
+    AlreadyBooked,
+    /// There is nothing to change.
+    #[error("the case has no booked appointment")]
+    NotBooked,
+    /// An outcome before the slot.
+    #[error("the appointment has not started yet: cancel it instead")]
+    NotStarted,
+    /// Only open cases are booked.
+    #[error("the case is closed: reopen it first")]
+    CaseClosed,
+    /// The station has a client, which is not the case's.
+    #[error("the station takes only the cases of its client")]
+    OtherClient,
+    /// See [`limits::CASE_APPOINTMENTS`].
+    #[error("the case has reached its limit of appointments: open another case")]
+    TooMany,
+}
+
+impl Case {
+    /// Its latest appointment. No earlier one is still booked.
+    pub fn appointment(&self) -> Option<&Appointment> {
+        self.appointments.last()
+    }
+
+    /// Its booked appointment.
+    pub fn booking(&self) -> Option<&Appointment> {
+        self.appointment().filter(|one| one.is_booked())
+    }
+
+    /// Identifies its upcoming booking. It changes with every new slot.
+    pub fn booking_tag(&self, now: TimeMs) -> Option<String> {
+        let booking = self.booking().filter(|one| one.start > now)?;
+        Some(format!(
+            "{} {}.{}",
+            self.id,
+            self.appointments.len(),
+            booking.rescheduled
+        ))
+    }
+
+    /// Frees a slot that has not started. A past one still takes its outcome.
+    pub fn cancel_future_booking(&mut self, now: TimeMs) {
+        if let Some(last) = self.appointments.last_mut()
+            && last.is_booked()
+            && last.start > now
+        {
+            last.state = AppointmentState::Cancelled;
+        }
+    }
+
+    /// The event and trigger for what has happened to its appointment since an earlier version.
+    pub fn appointment_event_since(&self, before: &Self) -> Option<(&'static str, CaseTrigger)> {
+        let is_changed = self.appointments != before.appointments;
+        Some(match self.appointment().filter(|_| is_changed)?.state {
+            AppointmentState::Booked if before.booking().is_some() => {
+                ("case.appointment_rescheduled", CaseTrigger::Booked)
+            }
+            AppointmentState::Booked => ("case.appointment_booked", CaseTrigger::Booked),
+            AppointmentState::Completed => ("case.appointment_completed", CaseTrigger::Attended),
+            AppointmentState::NoShow => ("case.appointment_no_show", CaseTrigger::NoShow),
+            AppointmentState::Cancelled => ("case.appointment_cancelled", CaseTrigger::Cancelled),
+        })
+    }
+
+    /// The fields that such events add.
+    pub fn appointment_fields(&self) -> [(&'static str, Value); 2] {
+        let last = self.appointment();
+        [
+            ("station", last.map(|one| one.station.clone()).into()),
+            ("start", last.map(|one| one.start.rfc3339()).into()),
+        ]
+    }
+
+    /// Its index keys: every appointment by start, and the booked one by station, start and end.
+    pub(super) fn appointment_keys(&self) -> Vec<Vec<u8>> {
+        let booked = self.booking().map(|one| {
+            let prefix = bookings_from(&self.tenant, &one.station, one.start);
+            at(prefix, one.end, self.id)
+        });
+        self.appointments
+            .iter()
+            .map(|one| at(named(&self.tenant, b'v', ""), one.start, self.id))
+            .chain(booked)
+            .collect()
+    }
+}
+
+/// True while the booking with this tag is upcoming and unchanged.
+pub fn is_current_booking(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    tag: &str,
+    now: TimeMs,
+) -> bool {
+    tag.split(' ')
+        .next()
+        .and_then(|id| read_case(rows, tenant, id.parse().ok()?)?.booking_tag(now))
+        .is_some_and(|current| current == tag)
+}
+
+fn bookings_from(tenant: &TenantId, station: &str, start: TimeMs) -> Vec<u8> {
+    let mut key = named(tenant, b's', station);
+    key.extend_from_slice(&start.0.to_be_bytes());
+    key
+}
+
+/// The start, end and case of a station's bookings that overlap a period. Overlaps count, so that changing the slot
+/// length or the hours cannot overbook it.
+pub fn station_bookings(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    station: &str,
+    (from, to): (TimeMs, TimeMs),
+) -> Vec<(TimeMs, TimeMs, CaseId)> {
+    let prefix = named(tenant, b's', station);
+    let mut after = bookings_from(tenant, station, from.before(limits::DAY_MS));
+    let parse = |key: &[u8]| {
+        let start = time_of(key.get(..key.len().checked_sub(8)?)?)?;
+        Some((start, time_of(key)?, id_of(key)?))
+    };
+    let mut found = Vec::new();
+    loop {
+        let page = rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), PAGE);
+        let is_last = page.len() < PAGE;
+        for (key, _) in page {
+            match parse(&key) {
+                Some((start, ..)) if start >= to => return found,
+                booking => found.extend(booking.filter(|(_, end, _)| *end > from)),
+            }
+            after = key;
+        }
+        if is_last {
+            return found;
+        }
+    }
+}
+
+/// The start and case of up to `most` appointments in any state, in this order, after a position.
+pub fn appointments_after(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    (start, case): (TimeMs, CaseId),
+    most: usize,
+) -> Vec<(TimeMs, CaseId)> {
+    let prefix = named(tenant, b'v', "");
+    let after = at(prefix.clone(), start, case);
+    rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), most)
+        .iter()
+        .filter_map(|(key, _)| time_of(key).zip(id_of(key)))
+        .collect()
+}

@@ -1,0 +1,249 @@
+//! The undo journal of imports, stored in [`Table::CustomerImport`].
+//!
+//! An entry refers to the overwritten version in the history instead of copying it, so deleting a customer or record
+//! leaves nothing to restore. Keys contain no personal data.
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use super::from_file::ColumnHashes;
+use super::{
+    Customer, FieldConfirmations, HistorySubject, Interaction, Record, Version, VersionContent,
+    keys,
+};
+use crate::encoding::{decode_row, encode};
+use crate::ids::{CustomerId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
+use crate::number::E164;
+use crate::ports::{RowsRead, Table};
+use crate::time::TimeMs;
+
+/// One run of an import that has changed something. Importing the same file again is another run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportRun {
+    /// Its id.
+    pub id: ImportRunId,
+    /// The id that the importing program chose.
+    pub import: String,
+    /// The name of the token.
+    pub by: String,
+    /// The time of its first change.
+    pub began_at: TimeMs,
+    /// Its journal entries are numbered from 0 to below this.
+    pub entries: u64,
+    /// What it changed.
+    pub changed: ImportCounts,
+    /// Set once somebody has asked to undo it.
+    pub undo: Option<UndoProgress>,
+    /// Its journal is being deleted for its age.
+    pub is_expired: bool,
+}
+
+/// Changes of an import, by type.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportCounts {
+    /// Customers, records or contacts that it created.
+    pub created: u64,
+    /// Those that it overwrote.
+    pub updated: u64,
+    /// DNC entries that it added.
+    pub dnc: u64,
+}
+
+/// The progress of an undo.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoProgress {
+    /// Entries that are left. The newest go first, because a file may change one row twice.
+    pub remaining: u64,
+    /// The changes that were reverted. Their entries are deleted.
+    pub reverted: ImportCounts,
+    /// The number of changes that were spared.
+    pub spared: u64,
+}
+
+/// One change of an import.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JournalEntry {
+    /// The change.
+    pub change: ImportedChange,
+    /// Why an undo does not revert it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub spared: Option<UndoSkipReason>,
+}
+
+/// What an import wrote.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImportedChange {
+    /// A customer.
+    Customer(CustomerId, ImportedVersion),
+    /// A record, with its customer.
+    Record(KindName, RecordId, Option<CustomerId>, ImportedVersion),
+    /// A past contact.
+    Contact(ImportedContact),
+    /// An entry of the global DNC list, with its time.
+    Dnc(E164, TimeMs),
+}
+
+/// A version of a customer or record that an import wrote.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportedVersion {
+    /// Its [`digest`], with the row's creation time. Unlike the version number, it matches again once a later import
+    /// has been undone.
+    pub digest: u64,
+    /// `None` if the import created the row.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub replaced: Option<ReplacedVersion>,
+}
+
+/// An overwritten version, with what the history lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplacedVersion {
+    /// Its number in the history.
+    pub number: u64,
+    /// The hashes by which a reimport recognises unchanged cells.
+    pub copied: ColumnHashes,
+    /// A customer's confirmed fields.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub confirmed: FieldConfirmations,
+}
+
+/// A past contact that an import wrote.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportedContact {
+    /// Its customer.
+    pub customer: CustomerId,
+    /// Its id.
+    pub id: InteractionId,
+    /// Its time.
+    pub at: TimeMs,
+    /// Its [`digest`].
+    pub digest: u64,
+    /// The overwritten contact; contacts have no history.
+    pub replaced: Option<Box<Interaction>>,
+    /// The customer's last contact before the import.
+    pub last_contact_at: Option<TimeMs>,
+}
+
+named_enum! {
+    /// Why an undo leaves a row as it is.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "SpareReason")]
+    pub enum UndoSkipReason {
+        /// It was edited after the import.
+        Edited = "edited",
+        /// The new customer has gained calls, conversations, cases or records.
+        InUse = "in_use",
+        /// The customer was merged with another.
+        Merged = "merged",
+        /// The row, or the customer to whom it would return, was deleted.
+        Deleted = "deleted",
+        /// The history no longer has the overwritten version.
+        HistoryExpired = "history_expired",
+        /// The overwritten version concerns an erased person.
+        Erased = "erased",
+        /// Somebody else has also put the number on the DNC list.
+        Confirmed = "confirmed",
+    }
+}
+
+impl ImportRun {
+    /// The run with this id, unless it has expired.
+    pub fn read(
+        rows: &(impl RowsRead + ?Sized),
+        tenant: &TenantId,
+        id: ImportRunId,
+    ) -> Option<Self> {
+        let run: Self =
+            decode_row(&rows.get(Table::CustomerImport, &keys::import_run(tenant, id))?)?;
+        (!run.is_expired).then_some(run)
+    }
+
+    /// True while an undo is in progress.
+    pub fn is_undoing(&self) -> bool {
+        self.undo.is_some_and(|undo| undo.remaining > 0)
+    }
+}
+
+impl ImportCounts {
+    pub fn add(&mut self, change: &ImportedChange) {
+        let is_new = match change {
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version) => {
+                version.replaced.is_none()
+            }
+            ImportedChange::Contact(contact) => contact.replaced.is_none(),
+            ImportedChange::Dnc(..) => {
+                self.dnc += 1;
+                return;
+            }
+        };
+        self.created += u64::from(is_new);
+        self.updated += u64::from(!is_new);
+    }
+}
+
+impl ImportedChange {
+    pub fn for_customer(old: Option<&Customer>, new: &Customer) -> Self {
+        let version = ImportedVersion {
+            digest: digest(&new.profile, new.created_at),
+            replaced: old.map(|old| ReplacedVersion {
+                number: old.version,
+                copied: old.copied.clone(),
+                confirmed: old.confirmed.clone(),
+            }),
+        };
+        Self::Customer(new.profile.id.clone(), version)
+    }
+
+    pub fn for_record(old: Option<&Record>, new: &Record) -> Self {
+        let content = &new.content;
+        let version = ImportedVersion {
+            digest: digest(content, new.created_at),
+            replaced: old.map(|old| ReplacedVersion {
+                number: old.version,
+                copied: old.copied.clone(),
+                confirmed: FieldConfirmations::new(),
+            }),
+        };
+        Self::Record(
+            content.kind.clone(),
+            content.id.clone(),
+            content.customer.clone(),
+            version,
+        )
+    }
+
+    /// The customer whom it concerns.
+    pub fn customer(&self) -> Option<&CustomerId> {
+        match self {
+            Self::Customer(id, _) => Some(id),
+            Self::Record(_, _, customer, _) => customer.as_ref(),
+            Self::Contact(contact) => Some(&contact.customer),
+            Self::Dnc(..) => None,
+        }
+    }
+
+    /// The overwritten customer or record, if the history still has it.
+    pub fn replaced_content(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        tenant: &TenantId,
+    ) -> Option<VersionContent> {
+        let (of, version) = match self {
+            Self::Customer(id, version) => (HistorySubject::Customer(id.clone()), version),
+            Self::Record(kind, id, _, version) => {
+                (HistorySubject::Record(kind.clone(), id.clone()), version)
+            }
+            Self::Contact(_) | Self::Dnc(..) => return None,
+        };
+        let key = keys::version(tenant, &of, version.replaced.as_ref()?.number);
+        Some(decode_row::<Version>(&rows.get(Table::History, &key)?)?.content)
+    }
+}
+
+/// A hash by which an undo detects later edits. The time tells a row from one that was deleted and created again.
+pub fn digest<T: Serialize>(content: &T, at: TimeMs) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&encode(content)).update(&at.0.to_be_bytes());
+    let mut bytes = [0; 8];
+    hasher.finalize_xof().fill(&mut bytes);
+    u64::from_be_bytes(bytes)
+}

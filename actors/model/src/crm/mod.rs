@@ -1,0 +1,49 @@
+//! Customers: who they are, how often they were in contact, and how they are imported; the records that a
+//! company keeps beside them, the cases for which they wait, and the calls that agents make for campaigns.
+//!
+//! There may be ten million of them, so nothing here is held in memory: `apply` reads them through
+//! [`Rows`](crate::ports::Rows) by key and by bounded scan, and writes them in the commit that
+//! changes them. The end of a call writes its record, the contact on the customer's timeline and
+//! the figures together.
+//!
+//! Numbers arrive normalised: the rules of the tenant's country are applied before a command is
+//! proposed.
+
+mod calls;
+pub mod case;
+pub mod case_sum;
+pub mod confirm;
+pub mod customer;
+pub mod erasure;
+pub mod facts;
+pub mod fetched;
+pub mod field;
+pub mod formula;
+pub mod from_file;
+pub mod history;
+pub mod import;
+pub mod interaction;
+pub mod journal;
+pub mod keys;
+pub mod lead;
+pub mod merge;
+pub mod ownership;
+pub mod person;
+pub mod record;
+pub mod segmentation;
+pub mod sharing;
+mod write_back;
+
+pub use self::case::{Case, CaseContent, CaseSpec};
+pub use self::confirm::{FieldConfirmation, FieldConfirmations};
+pub use self::customer::{Customer, Profile};
+pub use self::erasure::{EraseBatch, EraseRequest, ErasureMatch, ErasureRow, Tombstone};
+pub use self::fetched::{ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WriteBack};
+pub use self::field::{FieldSpec, FieldType, FieldValue};
+pub use self::history::{HistorySubject, Version, VersionContent, WrittenBy};
+pub use self::import::{ImportRow, RejectedRow, is_importing, last_import};
+pub use self::interaction::{Channel, Direction, Interaction, PastContact};
+pub use self::merge::MergedRow;
+pub use self::person::DataSubject;
+pub use self::record::{KindSpec, Record, RecordContent};
+pub use self::segmentation::{DerivedProfile, LastOffer, OfferResult};

@@ -1,0 +1,360 @@
+//! A person outside: the customer, the name and the numbers by which rows may know somebody, and how a number or an
+//! id is found in a text, however people have written it.
+
+use serde::{Deserialize, Serialize};
+
+use super::Customer;
+use super::merge::merged_into;
+use super::ownership::PersonScope;
+use crate::acd::abandoned::is_same_number;
+use crate::call::{CallRow, Caller, LegRole};
+use crate::conversation::read::emails;
+use crate::crm::customer::customers_by_number;
+use crate::ids::CustomerId;
+use crate::number::{DIGITS_MIN, E164};
+use crate::ports::RowsRead;
+
+/// Stands in a text for what was taken out.
+pub const TAKEN_OUT: &str = "[erased]";
+
+/// Signs that people write within a number.
+const SIGNS: &[u8] = b" -/().";
+/// So many of them at most stand together, as in `+49 (0) 30`.
+const SIGNS_TOGETHER: usize = 3;
+/// Groups of digits that are looked at as one number, as in `+49 30 12 34 56 78`.
+const GROUPS: usize = 8;
+/// Letters that may stand right before a number, as in `tel13800138000`.
+const LETTERS: usize = 5;
+/// Digits of the longest country code.
+const COUNTRY_DIGITS: usize = 3;
+
+/// A person outside.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Person")]
+pub struct DataSubject {
+    /// The customer; `None` for somebody of whom only a number is known.
+    pub customer: Option<CustomerId>,
+    /// Ids that the customer had before two cards were made one. Old rows still name them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub former: Vec<CustomerId>,
+    /// The name of the customer; may be empty.
+    pub name: String,
+    /// The numbers that no other customer has.
+    pub numbers: Vec<E164>,
+    /// The numbers that another customer has too, such as that of a family. They lead to this person only in rows
+    /// that name the customer, or where the scope makes them unambiguous.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared: Vec<E164>,
+    /// E-mail addresses, in lower case.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub emails: Vec<String>,
+    /// `None` selects the matching rules of feature levels 1 and 2.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scope: Option<PersonScope>,
+}
+
+impl DataSubject {
+    /// A customer.
+    pub fn from_customer(rows: &(impl RowsRead + ?Sized), customer: &Customer) -> Self {
+        let (tenant, profile) = (&customer.tenant, &customer.profile);
+        let is_shared = |number: &E164| {
+            let owners = customers_by_number(rows, tenant, *number);
+            owners.iter().any(|owner| owner.profile.id != profile.id)
+        };
+        let numbers = profile.numbers.iter().copied();
+        let (shared, numbers): (Vec<E164>, Vec<E164>) = numbers.partition(is_shared);
+        let former = merged_into(rows, tenant, &profile.id);
+        Self {
+            customer: Some(profile.id.clone()),
+            former: former.into_iter().map(|row| row.from).collect(),
+            name: profile.name.clone(),
+            numbers,
+            shared,
+            emails: emails(profile).into_iter().collect(),
+            scope: None,
+        }
+    }
+
+    /// Somebody of whom only a number is known.
+    pub fn from_number(number: E164) -> Self {
+        Self {
+            numbers: vec![number],
+            ..Self::default()
+        }
+    }
+
+    /// Somebody of whom only an e-mail address is known.
+    pub fn from_email(address: &str) -> Self {
+        Self {
+            emails: vec![address.to_lowercase()],
+            ..Self::default()
+        }
+    }
+
+    /// All ids under which rows may know the person.
+    pub fn ids(&self) -> impl Iterator<Item = &CustomerId> {
+        self.customer.iter().chain(&self.former)
+    }
+
+    /// True if the customer has this id, or had it before.
+    pub fn is_customer(&self, id: Option<&CustomerId>) -> bool {
+        id.is_some_and(|id| self.ids().any(|own| own == id))
+    }
+
+    /// True if a number belongs to nobody but this person.
+    pub fn owns_number(&self, number: &str) -> bool {
+        let mut own = self.numbers.iter();
+        own.any(|own| is_same_number(&own.to_string(), number))
+    }
+
+    /// True for a caller with such a number, or in a row of the customer.
+    pub fn matches_caller(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
+        let e164 = from.e164.as_ref();
+        let is_customer = self.is_customer(customer);
+        is_customer
+            || e164.is_some_and(|one| self.numbers.contains(one))
+            || self.owns_number(&from.number)
+    }
+
+    /// True if the person takes part in a live call. The number that somebody outside has dialled is one of the house.
+    pub fn is_in_call(&self, call: &CallRow) -> bool {
+        let is_out = call.from.extension.is_some();
+        let has = |number: &str| {
+            self.owns_number(number)
+                || self.claims(number, call.customer.as_ref(), call.client.as_ref())
+        };
+        let is_called = |role: &LegRole| match role {
+            LegRole::Trunk(_, number) => has(number),
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => false,
+        };
+        self.matches_caller(call.customer.as_ref(), &call.from)
+            || has(&call.from.number)
+            || (is_out && has(&call.to))
+            || call.legs.iter().any(|leg| is_called(&leg.role))
+    }
+
+    /// A text without the numbers of the person; `None` if it has none.
+    pub fn redact(&self, text: &str) -> Option<String> {
+        let is_own = |number: &str| {
+            let mut own = self.numbers.iter();
+            own.any(|own| matches_number(&own.to_string(), number))
+        };
+        redact_numbers(text, is_own)
+    }
+
+    /// True if a text names the customer or has a number of the person.
+    pub fn is_named_in(&self, text: &str) -> bool {
+        let has_id = self
+            .ids()
+            .any(|id| redact_word(text, id.as_str()).is_some());
+        has_id || self.redact(text).is_some()
+    }
+}
+
+/// True if the digits `found` in a text are the number `own`, which has its country code. They may lack that, but not
+/// more: many orders and devices have numbers that are the end of somebody's telephone number.
+pub fn matches_number(own: &str, found: &str) -> bool {
+    let digits = found.trim_start_matches(['+', '0']).len();
+    let complete = own.trim_start_matches('+').len();
+    digits + COUNTRY_DIGITS >= complete && is_same_number(own, found)
+}
+
+/// A text without the numbers that are meant; `None` if it has none. `is_meant` is given digits, with the `+` before
+/// them if there is one. A text that is nothing but such a number becomes empty.
+pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<String> {
+    if text.len() < DIGITS_MIN {
+        return None;
+    }
+    let bytes = text.as_bytes();
+    let (mut out, mut done, mut at) = (String::new(), 0, 0);
+    while at < bytes.len() {
+        if !begins_number(bytes, at) {
+            at += 1;
+            continue;
+        }
+        let ends = ends_of_groups(bytes, at);
+        let is_it = |end: &&usize| {
+            // Most candidates are parts of IP addresses, so reject short ones without allocating.
+            let candidate = &text[at..**end];
+            let significant = candidate
+                .bytes()
+                .filter(|byte| matches!(byte, b'0'..=b'9' | b'+'));
+            if significant.count() < DIGITS_MIN {
+                return false;
+            }
+            let number = digits(candidate);
+            number.len() >= DIGITS_MIN && is_meant(&number)
+        };
+        // The longest first: a shorter one may be the beginning of another number.
+        if let Some(end) = ends.iter().rev().find(is_it) {
+            out.push_str(&text[done..at]);
+            out.push_str(TAKEN_OUT);
+            (done, at) = (*end, *end);
+        } else {
+            at = ends.first().copied().unwrap_or(at + 1);
+        }
+    }
+    if done == 0 {
+        return None;
+    }
+    out.push_str(&text[done..]);
+    Some(if out.trim() == TAKEN_OUT {
+        String::new()
+    } else {
+        out
+    })
+}
+
+/// A text without a word, such as an id; `None` if it is not there.
+pub fn redact_word(text: &str, word: &str) -> Option<String> {
+    without_matches(text, text, word)
+}
+
+/// The same, ignoring ASCII case. Unicode's case mapping may differ between two nodes' builds.
+pub fn redact_word_ignore_case(text: &str, word: &str) -> Option<String> {
+    without_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
+}
+
+fn without_matches(text: &str, searched: &str, word: &str) -> Option<String> {
+    let is_part = |byte: Option<&u8>| byte.is_some_and(|byte| is_word(*byte) || *byte == b'-');
+    let bytes = text.as_bytes();
+    let is_whole = |at: &usize| {
+        let before = at.checked_sub(1).and_then(|at| bytes.get(at));
+        !is_part(before) && !is_part(bytes.get(at + word.len()))
+    };
+    if word.is_empty() {
+        return None;
+    }
+    let found = searched.match_indices(word).map(|(at, _)| at);
+    let found: Vec<usize> = found.filter(is_whole).collect();
+    let (mut out, mut done) = (String::new(), 0);
+    for at in &found {
+        out.push_str(&text[done..*at]);
+        out.push_str(TAKEN_OUT);
+        done = at + word.len();
+    }
+    out.push_str(&text[done..]);
+    (!found.is_empty()).then_some(out)
+}
+
+fn is_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_'
+}
+
+/// True if a number may begin here: an id, a hash or a name goes on with digits as well.
+fn begins_number(bytes: &[u8], at: usize) -> bool {
+    let is_digit = |at: usize| bytes.get(at).is_some_and(u8::is_ascii_digit);
+    if bytes.get(at) == Some(&b'+') {
+        // It may be behind the digit for a line, as in `0+493012345678`.
+        return is_digit(at + 1);
+    }
+    if !is_digit(at) {
+        return false;
+    }
+    let before = bytes.get(..at).unwrap_or_default().iter().rev();
+    let mut before = before.take_while(|byte| is_word(**byte)).enumerate();
+    before.all(|(count, byte)| byte.is_ascii_alphabetic() && count < LETTERS)
+}
+
+/// Where the groups of digits end that may be one number, which begins here.
+fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
+    let count = |from: usize, is_meant: &dyn Fn(u8) -> bool| {
+        let rest = bytes.get(from..).unwrap_or_default().iter();
+        rest.take_while(|byte| is_meant(**byte)).count()
+    };
+    let mut end = at + usize::from(bytes.get(at) == Some(&b'+'));
+    let mut ends = Vec::new();
+    while ends.len() < GROUPS {
+        let digits = count(end, &|byte| byte.is_ascii_digit());
+        end += digits;
+        if digits == 0 || bytes.get(end).is_some_and(|byte| is_word(*byte)) {
+            break;
+        }
+        ends.push(end);
+        let signs = count(end, &|byte| SIGNS.contains(&byte));
+        if !(1..=SIGNS_TOGETHER).contains(&signs) {
+            break;
+        }
+        end += signs;
+    }
+    ends
+}
+
+/// The digits of a number as people write it, with the `+` before them.
+fn digits(number: &str) -> String {
+    // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
+    let mut number = if number.contains('(') {
+        number.replace("(0)", "")
+    } else {
+        number.to_owned()
+    };
+    let mut has_plus = number.starts_with('+');
+    number.retain(|letter| std::mem::take(&mut has_plus) || letter.is_ascii_digit());
+    number
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn anna() -> DataSubject {
+        DataSubject {
+            customer: Some(CustomerId::from("C-7")),
+            name: "Anna Meyer".to_owned(),
+            ..DataSubject::from_number("+493012345678".parse().expect("a number"))
+        }
+    }
+
+    #[test]
+    fn numbers_are_taken_out_however_they_are_written() {
+        for (text, wanted) in [
+            ("+493012345678", ""),
+            ("03012345678", ""),
+            ("9003012345678", ""),
+            ("call 030 / 1234 5678 at 9 30", "call [erased] at 9 30"),
+            ("+49 (0)30 12345678, or his wife", "[erased], or his wife"),
+            (
+                "sip:+493012345678@192.0.2.1:5060",
+                "sip:[erased]@192.0.2.1:5060",
+            ),
+            ("电话03012345678。", "电话[erased]。"),
+            ("tel03012345678", "tel[erased]"),
+            ("0+493012345678", "0[erased]"),
+            ("030 12345678 and 030 12345678", "[erased] and [erased]"),
+        ] {
+            assert_eq!(anna().redact(text).as_deref(), Some(wanted), "{text}");
+        }
+        for stays in [
+            "",
+            "+493012345679",
+            "+433012345678",
+            "call_03012345678",
+            "03012345678a",
+            "2026-11-22 09:30",
+            "12345678901234567890",
+            "order 12345678",
+        ] {
+            assert_eq!(anna().redact(stays), None, "{stays}");
+        }
+    }
+
+    #[test]
+    fn an_id_is_found_as_a_whole_word() {
+        let without = |text: &str| redact_word(text, "C-7");
+        assert_eq!(
+            without("customer C-7").as_deref(),
+            Some("customer [erased]")
+        );
+        assert_eq!(without("C-7,C-8").as_deref(), Some("[erased],C-8"));
+        for other in ["C-77", "AC-7", "C-7-1", "", "c-7"] {
+            assert_eq!(without(other), None, "{other}");
+        }
+        assert_eq!(redact_word("anything", ""), None);
+        assert!(anna().is_named_in("no such customer C-7"));
+        assert!(anna().is_named_in("030 12345678 is no option"));
+        assert!(!anna().is_named_in("no such customer C-8"));
+    }
+}

@@ -1,0 +1,65 @@
+//! What a CDR discloses to an external CRM or webhook.
+
+use std::collections::BTreeSet;
+
+use crate::call::cdr::CdrRow;
+use crate::call::{Disposition, LegRole, LegRow};
+use crate::crm::Direction;
+use crate::ids::ClientName;
+use crate::site::Site;
+
+impl CdrRow {
+    /// The number of the party outside, as it stands in the record.
+    pub fn external_number(&self) -> &str {
+        let is_out = self.direction == Direction::Out && self.callback.is_none();
+        let dialled = self
+            .legs
+            .iter()
+            .filter(|leg| leg.external.is_none())
+            .find_map(|leg| match &leg.role {
+                LegRole::Trunk(_, number) => Some(number.as_str()),
+                LegRole::Caller
+                | LegRole::Extension(_)
+                | LegRole::Agent(_)
+                | LegRole::Supervisor(_) => None,
+            });
+        match dialled {
+            _ if !is_out => &self.from,
+            Some(number) => number,
+            None => &self.to,
+        }
+    }
+
+    /// True for a call with somebody outside that was not refused at once, and for which a phone there was called.
+    pub fn is_told_outside(&self) -> bool {
+        let is_outside = self.customer.is_some()
+            || self.trunk.is_some()
+            || self.legs.iter().any(LegRow::is_outside_party);
+        let is_refused = matches!(
+            self.disposition,
+            Disposition::Rejected | Disposition::Failed
+        );
+        is_outside && !self.is_unanswered_originate() && (self.queue.is_some() || !is_refused)
+    }
+
+    /// True if the call was in queues of several client companies: none of them may know all of it.
+    pub fn is_shared(&self, site: &Site) -> bool {
+        let queues = self.attribution().routed_queues();
+        let of_queues = queues.filter_map(|queue| site.client_of_queue(queue));
+        let clients: BTreeSet<&ClientName> = self.client.iter().chain(of_queues).collect();
+        clients.len() > 1
+    }
+
+    /// A hash of the party outside.
+    pub fn party(&self) -> u64 {
+        let customer = self.customer.as_ref().map(|id| id.as_str());
+        let hash = blake3::hash(
+            customer
+                .unwrap_or_else(|| self.external_number())
+                .as_bytes(),
+        );
+        let mut bytes = [0; 8];
+        bytes.copy_from_slice(&hash.as_bytes()[..8]);
+        u64::from_be_bytes(bytes)
+    }
+}

@@ -1,0 +1,152 @@
+//! Synthetic history for the demo.
+//!
+//! Its calls take their ids from log index 0, which no entry has. They therefore sort before all real CDRs, as
+//! searches by time require, and their id marks them as synthetic.
+
+mod business;
+
+use std::num::NonZeroU16;
+
+use serde::{Deserialize, Serialize};
+
+use crate::acd::agent_span::AgentSpanRow;
+use crate::acd::wait_reason::WaitReason;
+use crate::call::cdr::CdrRow;
+use crate::call::data::Variables;
+use crate::call::hangup_prompt::HangupPrompt;
+use crate::crm::CaseContent;
+use crate::ids::{AgentId, CallId, CampaignName, CustomerId, QueueName, RecordingId};
+use crate::ivr::flow::MenuVisit;
+use crate::number::E164;
+use crate::quality::{ReviewAction, ReviewRequest};
+use crate::statistics::tally::{StatsCounters, Subject};
+use crate::time::TimeMs;
+use crate::transcript::Utterance;
+
+/// Only a site with this reserved domain accepts synthetic history.
+pub const DOMAIN: &str = "demo.invalid";
+
+impl CdrRow {
+    /// True for a call of the demo's history.
+    pub fn is_synthetic(&self) -> bool {
+        self.id.index() == 0 && self.data.contains_key("synthetic")
+    }
+}
+
+/// One commit of history, usually a day.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticDay {
+    /// The queue of all its calls.
+    pub queue: QueueName,
+    /// Its calls, in the order in which they ended.
+    pub calls: Vec<SyntheticCall>,
+    /// Signed-in intervals: agent, start, and busy milliseconds or `None` for a break.
+    pub staffing: Vec<(AgentId, TimeMs, Option<u32>)>,
+    /// The history is complete, so targets are checked again.
+    pub is_last: bool,
+    /// Closed cases, with the times of opening and closing. A call that ends at the closing is linked to the case.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub cases: Vec<(CaseContent, TimeMs, TimeMs)>,
+    /// Finished campaign leads.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub leads: Vec<SyntheticLead>,
+    /// Agent states, with ids from log index 0 that rise with their end.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub states: Vec<AgentSpanRow>,
+    /// Statistics without CDRs: chats and pause reasons.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tallies: Vec<(Subject, TimeMs, StatsCounters)>,
+}
+
+/// A call that never took place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticCall {
+    /// Its id, rising with the end time.
+    pub number: NonZeroU16,
+    /// The caller.
+    pub from: String,
+    /// The dialled number.
+    pub to: String,
+    /// The arrival.
+    pub at: TimeMs,
+    /// The time to the answer or the abandon.
+    pub wait_ms: u32,
+    /// Who answered.
+    pub agent: Option<AgentId>,
+    /// The talk time.
+    pub talk_ms: u32,
+    /// The survey result.
+    pub is_satisfied: Option<bool>,
+    /// It counts against FCR.
+    pub is_repeat: bool,
+    /// The canary that it reached, and whether the caller hangs up in its candidate.
+    pub canary: Option<(String, bool)>,
+    /// The scenario, if it is a training call.
+    pub training: Option<String>,
+    /// A call with a transcript has a recording.
+    pub transcript: Vec<Utterance>,
+    /// Its review, and the actions on it by author.
+    pub review: Option<(ReviewRequest, Vec<(String, ReviewAction)>)>,
+    /// What the standard reports read.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub details: Option<SyntheticDetails>,
+}
+
+/// The business data of a synthetic call.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticDetails {
+    /// The customer.
+    pub customer: Option<CustomerId>,
+    /// The agent's outcome.
+    pub outcome: Option<String>,
+    /// The survey answers.
+    pub answers: Variables,
+    /// The call data.
+    pub data: Variables,
+    /// Why the caller waited.
+    pub wait_reason: Option<WaitReason>,
+    /// The agent missed a first offer.
+    pub was_missed: bool,
+    /// What the caller was hearing at an abandon.
+    pub hangup_prompt: Option<HangupPrompt>,
+    /// The IVR visit before the queue. If it lasts to the end of the call, the call is self-service.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ivr: Option<MenuVisit>,
+}
+
+/// A finished lead. An attempt's CDR is that of the day's call with its number and time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyntheticLead {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The number.
+    pub number: E164,
+    /// When it was added.
+    pub at: TimeMs,
+    /// The time and agent of each attempt, and the outcome if it was answered.
+    pub attempts: Vec<(TimeMs, AgentId, Option<String>)>,
+    /// It converted.
+    pub is_converted: bool,
+}
+
+impl SyntheticCall {
+    /// Its call id.
+    pub fn call_id(&self) -> CallId {
+        CallId(self.number.get().into())
+    }
+
+    /// The id of its recording, if it has one.
+    pub fn recording_id(&self) -> Option<RecordingId> {
+        (!self.transcript.is_empty()).then_some(RecordingId(self.call_id().0))
+    }
+
+    /// When it left the queue.
+    pub fn left_at(&self) -> TimeMs {
+        self.at.plus(self.wait_ms.into())
+    }
+
+    /// When it ended.
+    pub fn ended_at(&self) -> TimeMs {
+        self.left_at().plus(self.talk_ms.into())
+    }
+}

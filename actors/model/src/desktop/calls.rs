@@ -1,0 +1,17 @@
+//! Agent desktop: the methods of a call's rows that this domain uses.
+
+use crate::call::{CallRow, LegRow};
+use crate::ids::LegId;
+
+impl CallRow {
+    /// True while the leg that rang at the same phone before this one has not ended.
+    pub(crate) fn has_live_predecessor(&self, leg: &LegRow) -> bool {
+        let before = leg.after.and_then(|before| self.leg(before));
+        before.is_some_and(LegRow::is_live)
+    }
+
+    /// True for a leg that is called anew, so that its phone answers by itself.
+    pub fn is_auto_answer_redial(&self, leg: LegId) -> bool {
+        self.legs.iter().any(|other| other.after == Some(leg))
+    }
+}

@@ -1,0 +1,91 @@
+//! Fax termination. A fax is a conversation whose first message has the document; outbound ones wait in its outbox.
+
+mod stages;
+
+use serde::{Deserialize, Serialize};
+
+use crate::conversation::{InboundMessage, MessageId};
+use crate::ids::{InteractionId, LegId, TenantId};
+use crate::time::TimeMs;
+
+/// The headers of a fax message.
+pub mod header {
+    /// Pages in the document.
+    pub const PAGES: &str = "pages";
+    /// `t38` or `g711`.
+    pub const TRANSPORT: &str = "transport";
+    /// The modem speed.
+    pub const BIT_RATE: &str = "bit-rate";
+    /// The far end's station ID.
+    pub const REMOTE_ID: &str = "remote-id";
+    /// The last call.
+    pub const CALL: &str = "call";
+    /// Inbound: why pages may be missing.
+    pub const PARTIAL: &str = "partial";
+    /// Outbound: the number as the dial plan takes it.
+    pub const DIAL: &str = "dial";
+    /// Outbound: attempts that were answered and then failed.
+    pub const FAILURES: &str = "failures";
+    /// Outbound: its calls that cost no attempt, as first call, count, strikes and calls that rang.
+    pub const REFUNDS: &str = "refunds";
+    /// Outbound: present if an attempt left no result.
+    pub const UNCONFIRMED: &str = "unconfirmed";
+}
+
+/// The call stage of a fax.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaxCall {
+    /// The name of the line.
+    pub line: String,
+    /// What is sent; `None` when receiving.
+    pub attempt: Option<FaxAttempt>,
+    /// The leg that ends at the modem; `None` while the recipient rings.
+    pub leg: Option<LegId>,
+    /// The ring timeout, and then the maximum duration.
+    pub until: TimeMs,
+}
+
+/// One attempt to send a fax.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaxAttempt {
+    /// The fax.
+    pub message: MessageId,
+    /// Counts from 1.
+    pub number: u32,
+    /// Earlier transmissions that failed.
+    pub failures: u32,
+}
+
+/// A received fax that has not been e-mailed yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaxMailRow {
+    /// The fax.
+    pub id: InteractionId,
+    /// Its tenant.
+    pub tenant: TenantId,
+    /// The name of its line.
+    pub line: String,
+}
+
+/// A result from a node. It may arrive after the call has ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FaxChange {
+    /// Pages were received. The line decides the queue and routing.
+    Received(Box<InboundMessage>),
+    /// A transmission is over.
+    Transmitted {
+        /// Which one.
+        attempt: FaxAttempt,
+        /// Headers that describe it.
+        details: Vec<(String, String)>,
+        /// `None` if every page was confirmed.
+        error: Option<String>,
+    },
+    /// A received fax needs no more e-mail.
+    Mailed(InteractionId),
+}
+
+/// The subject of a fax conversation.
+pub fn subject(pages: u32) -> String {
+    format!("Fax, {pages} {}", if pages == 1 { "page" } else { "pages" })
+}

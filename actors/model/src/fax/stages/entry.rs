@@ -1,0 +1,21 @@
+//! The start of a fax call: the methods of the call's row.
+
+use crate::call::CallRow;
+use crate::call::stage::Stage;
+use crate::fax::FaxCall;
+
+impl From<FaxCall> for Stage {
+    fn from(fax: FaxCall) -> Self {
+        Self::Fax(fax)
+    }
+}
+
+impl CallRow {
+    /// Its stage, if it is a fax.
+    pub fn fax(&self) -> Option<&FaxCall> {
+        let Stage::Fax(fax) = &self.stage else {
+            return None;
+        };
+        Some(fax)
+    }
+}

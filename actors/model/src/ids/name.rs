@@ -1,0 +1,125 @@
+//! The text inside names such as extensions, queues and tenants.
+//!
+//! Most tables are sorted by names, and each command searches them many times. So the beginning of a name is kept
+//! beside the pointer to its text, and nearly all comparisons end there. The order is that of the texts.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use serde::de::{Deserialize, Deserializer, Visitor};
+use serde::{Serialize, Serializer, de};
+
+const HEAD_BYTES: usize = size_of::<u64>();
+
+/// A text that is cheap to clone and to compare.
+#[derive(Clone)]
+pub(super) struct Name {
+    /// The first bytes of the text, the first one highest, filled up with zeros.
+    head: u64,
+    text: Arc<str>,
+}
+
+impl Name {
+    pub(super) fn new(text: &str) -> Self {
+        let mut head = [0; HEAD_BYTES];
+        for (place, byte) in head.iter_mut().zip(text.bytes()) {
+            *place = byte;
+        }
+        Self {
+            head: u64::from_be_bytes(head),
+            text: text.into(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn as_str(&self) -> &str {
+        &self.text
+    }
+}
+
+impl Ord for Name {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.head.cmp(&other.head).then_with(|| {
+            let (own, others) = (self.text.len(), other.text.len());
+            if own.min(others) <= HEAD_BYTES {
+                // The shorter text is the beginning of the other.
+                own.cmp(&others)
+            } else {
+                self.text.cmp(&other.text)
+            }
+        })
+    }
+}
+
+impl PartialOrd for Name {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Name {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        self.head == other.head
+            && self.text.len() == other.text.len()
+            && (self.text.len() <= HEAD_BYTES || self.text == other.text)
+    }
+}
+
+impl Eq for Name {}
+
+impl Hash for Name {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
+impl Serialize for Name {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.text)
+    }
+}
+
+impl<'de> Deserialize<'de> for Name {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_str(Text)
+    }
+}
+
+/// Reads a name without a `String` in between.
+struct Text;
+
+impl Visitor<'_> for Text {
+    type Value = Name;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("a string")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Name, E> {
+        Ok(Name::new(text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_ordered_as_their_texts() {
+        let beginnings = ["", "1", "100100", "1001001", "10010010", "100100100"];
+        let ends = ["", "\0", "\0\0", "\0a", "0", "00", "a", "ä", "\u{7f}"];
+        let texts = beginnings.map(|beginning| ends.map(|end| [beginning, end].concat()));
+        for one in texts.as_flattened() {
+            for other in texts.as_flattened() {
+                let names = (Name::new(one), Name::new(other));
+                assert_eq!(names.0.cmp(&names.1), one.cmp(other), "{one:?} {other:?}");
+                assert_eq!(names.0 == names.1, one == other, "{one:?} {other:?}");
+            }
+        }
+    }
+}

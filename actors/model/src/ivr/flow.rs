@@ -1,0 +1,612 @@
+//! Leads a caller through the menus and flows of a site, as a pure state machine. Live calls use it
+//! (`ivr`), and so does `strowger flow test`.
+//!
+//! Invariants: each prompt gets one answer, and an answer to an earlier prompt changes nothing; one
+//! answer causes a bounded number of steps; secret digits never come here, only whether they were right.
+//!
+//! A new kind of step is a variant of [`FlowStep`] and its arms here: in `follow` if it takes no time,
+//! else in [`ScriptRun::handle_input`] and [`ScriptRun::expected_input`].
+
+pub mod bot;
+pub mod direct_dial;
+pub mod directory;
+pub mod dtmf;
+pub mod lookup;
+pub mod record;
+pub mod secure_dtmf;
+mod variable_target;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use self::record::RecordPhase;
+use self::secure_dtmf::SecureDtmfPrompt;
+use crate::call::data::Variables;
+use crate::call::{Cause, Disposition, LegRole};
+use crate::ids::{ClientName, HoursName};
+use crate::ivr::speech::{Announcement, CallFailure, DtmfDigit, Language};
+use crate::ivr::text::{SpokenPart, SpokenText};
+use crate::limits;
+use crate::site::{
+    Attribute, DigitRule, FlowStep, IvrTarget, MenuSpec, Prompt, Script, Site, Target,
+};
+use crate::targets::canary::{CanaryChoice, version_of};
+use crate::time::TimeMs;
+
+/// How far a caller has come in the menus and flows of a site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScriptRun {
+    /// The menu or flow.
+    pub script: Script,
+    /// The step of the flow, from 0; always 0 in a menu.
+    pub step: usize,
+    /// Number of the prompt that the caller hears, from 1 in each call. An answer names it.
+    pub prompt: u32,
+    /// How often this step was left without an answer that it takes.
+    pub failed: u32,
+    /// Values by name: digits that the caller has typed, and texts that the site has set.
+    pub values: BTreeMap<String, String>,
+    /// The menus and flows to which the caller can go back, the last one last.
+    pub before: Vec<Script>,
+    /// How far the caller has come at a step that records.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub take: RecordPhase,
+    /// Attributes that steps have set, until they are moved to the call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub assigned: Vec<Attribute>,
+    /// The client whose extensions the caller may select.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// Played before the current prompt, or before the call ends.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub notice: Option<Announcement>,
+    /// Why the caller's last choice failed: the call's result, unless another choice follows.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub failure: Option<(Disposition, Cause)>,
+    /// The current match of dial-by-name.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub offered: Option<directory::DirectoryMatch>,
+    /// How often this flow's variable target selected nothing.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub invalid_targets: u32,
+    /// The versions that canaries give this caller. Empty between commands.
+    #[serde(skip)]
+    pub canaries: Vec<CanaryChoice>,
+}
+
+/// The answer of a caller to a prompt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MenuAnswer {
+    /// None: the prompt is over, and the time in which a key could be pressed, or something could be
+    /// looked up.
+    Silence,
+    /// A key of a menu.
+    Key(DtmfDigit),
+    /// Digits of a question.
+    Digits(String),
+    /// A secret code, of which nothing else is known.
+    Code {
+        /// It was the right one.
+        is_right: bool,
+    },
+    /// The values that were looked up for the caller, by name.
+    Found(BTreeMap<String, String>),
+    /// The key is unknown where it was looked up.
+    Unknown,
+    /// Secret digits of which nobody could say whether they are right.
+    Unchecked,
+}
+
+/// The keys that answer a prompt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ExpectedInput {
+    /// None: the caller only has to hear it.
+    Nothing,
+    /// A single one.
+    Key,
+    /// This single one, or none at all. Others change nothing, and are not kept for a later prompt.
+    Only(Option<DtmfDigit>),
+    /// One of these digits; others are ignored.
+    AnyOf(&'static str),
+    /// A voicemail PIN, ended by # or a timeout.
+    Pin(crate::voicemail::pin::PinEntry),
+    /// So many digits at most.
+    Digits(usize),
+    /// These digits, which are secret.
+    Code(String),
+    /// Secret digits that are checked before anything is committed.
+    Secret(SecureDtmfPrompt),
+    /// Any: the site has changed, and does not have the question any more. They may be secret.
+    Outdated,
+    /// An option or an extension.
+    DirectDial(direct_dial::DirectDial),
+    /// None: something is looked up. Keys are kept for the next question.
+    LookUp,
+}
+
+/// The next thing for a caller in a menu or flow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum IvrAction {
+    /// A prompt: [`ScriptRun::current_prompt`] says which.
+    Hears,
+    /// The answer to something that is looked up: [`ScriptRun::pending_lookup`] says what.
+    LooksUp,
+    /// A voice bot: [`ScriptRun::bot_step`] says which.
+    Bot,
+    /// The recording of the caller's own words: [`ScriptRun::take`] says how far that has come.
+    Speaks,
+    /// The caller leaves for this destination.
+    Leaves(Target),
+    /// The site ends the call.
+    Ends,
+    /// The site has changed, and does not have this menu, flow or step any more.
+    Gone,
+}
+
+/// The effect of an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IvrTransition {
+    /// The keys as the record of the call names them; `None` if they chose nothing, or are secret.
+    pub chosen: Option<String>,
+    /// The next thing for the caller.
+    pub next: IvrAction,
+}
+
+/// A caller's stay in a menu or flow, for the record of the call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MenuVisit {
+    /// The menu or flow.
+    pub script: Script,
+    /// The party.
+    pub party: LegRole,
+    /// When it came.
+    pub from: TimeMs,
+    /// When it left; `None` while it is there.
+    pub to: Option<TimeMs>,
+    /// Its answers, in order, without secret ones.
+    pub keys: Vec<String>,
+    /// It hears the messages of a mailbox there, and leaves none.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub collects: bool,
+    /// Its sessions with voice bots, in order.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub bots: Vec<bot::BotSession>,
+}
+
+/// Which hours are open now.
+pub type IsOpen<'a> = &'a dyn Fn(&HoursName) -> bool;
+
+/// The part of a site at which a caller is.
+enum Present<'s> {
+    Menu(&'s MenuSpec),
+    Step(&'s FlowStep),
+}
+
+/// Why a caller is led on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum By {
+    /// The caller has pressed a key.
+    Key,
+    /// The site leads there by itself.
+    Rule,
+}
+
+impl ScriptRun {
+    /// A caller comes to a menu or flow, and has heard so many prompts in this call before. `caller` is
+    /// the caller's number, if it is proven, and `data` what the call carries already.
+    pub fn begin(
+        script: Script,
+        (heard, caller, client): (u32, Option<String>, Option<ClientName>),
+        data: Variables,
+        mut canaries: Vec<CanaryChoice>,
+        site: &Site,
+        is_open: IsOpen<'_>,
+    ) -> (Self, IvrAction) {
+        let caller = caller.map(|number| (lookup::CALLER.to_owned(), number));
+        let mut run = Self {
+            script: version_of(&mut canaries, None, script),
+            canaries,
+            step: 0,
+            prompt: heard,
+            failed: 0,
+            values: data.into_iter().chain(caller).collect(),
+            assigned: Vec::new(),
+            before: Vec::new(),
+            client,
+            notice: None,
+            failure: None,
+            offered: None,
+            invalid_targets: 0,
+            take: RecordPhase::default(),
+        };
+        let next = run.follow(site, is_open);
+        (run, next)
+    }
+
+    /// The site has changed what the caller hears: the menu or flow begins anew.
+    pub fn restart(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrTransition {
+        self.notice = None;
+        self.begins_at(0);
+        let next = self.follow(site, is_open);
+        IvrTransition { chosen: None, next }
+    }
+
+    /// The prompt that the caller hears now, and how long the exchange waits for a key behind it, ms.
+    pub fn current_prompt<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
+        match self.present(site)? {
+            Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
+            Present::Step(FlowStep::Play(prompt)) => Some((prompt, self.direct_dial_wait_ms(site))),
+            Present::Step(FlowStep::Ask(ask)) => Some((&ask.prompt, ask.wait_ms)),
+            Present::Step(FlowStep::Record(step)) => self.take.current_prompt(step),
+            Present::Step(
+                FlowStep::When { .. }
+                | FlowStep::During { .. }
+                | FlowStep::Set { .. }
+                | FlowStep::Assign(_)
+                | FlowStep::Go(_)
+                | FlowStep::Directory(_)
+                | FlowStep::GoVariable(_)
+                | FlowStep::Bot(_)
+                | FlowStep::LookUp(_),
+            ) => None,
+        }
+    }
+
+    /// The current prompt with its notice and variables; `None` if it is a single audio file.
+    pub fn composed_prompt(&self, site: &Site) -> Option<SpokenText> {
+        let language = site.ivr_language(Some(&self.script));
+        let is_pack = matches!(language, Language::Pack(_));
+        let compose = |parts| SpokenText {
+            voice: site.voice.clone(),
+            language: Some(if is_pack { Language::En } else { language }),
+            own_words: is_pack.then(|| language.code()),
+            parts,
+        };
+        let mut text = if let Some(step) = self.directory_step(site) {
+            compose(self.directory_prompt(site, step))
+        } else {
+            let (prompt, _) = self.current_prompt(site)?;
+            let file = self
+                .notice
+                .map(|_| compose(vec![SpokenPart::Sound(prompt.sound)]));
+            prompt.tts_text(&self.values).or(file)?
+        };
+        if let Some(notice) = self.notice {
+            text.parts
+                .insert(0, SpokenPart::Announcement(language, notice));
+        }
+        Some(text)
+    }
+
+    /// The menus and flows that led to the caller's last menu, including it.
+    pub fn menu_path(&self) -> Vec<Script> {
+        let mut path = self.before.clone();
+        path.push(self.script.clone());
+        let menu = path
+            .iter()
+            .rposition(|script| matches!(script, Script::Menu(_)));
+        path.truncate(menu.map_or(0, |index| index + 1));
+        path
+    }
+
+    /// The keys that answer the present prompt.
+    pub fn expected_input(&self, site: &Site) -> ExpectedInput {
+        if let Some(dial) = self.direct_dial(site) {
+            return ExpectedInput::DirectDial(dial);
+        }
+        match self.present(site) {
+            Some(Present::Menu(_)) => ExpectedInput::Key,
+            Some(Present::Step(FlowStep::Ask(ask))) => match &ask.digits {
+                DigitRule::Any { most, .. } => ExpectedInput::Digits(*most),
+                DigitRule::Code(code) => ExpectedInput::Code(code.clone()),
+                DigitRule::Checked(check) => ExpectedInput::Secret(SecureDtmfPrompt {
+                    check: check.clone(),
+                    values: self.values.clone(),
+                    wants_values: true,
+                }),
+            },
+            Some(Present::Step(FlowStep::LookUp(_))) => ExpectedInput::LookUp,
+            Some(Present::Step(FlowStep::Directory(_))) => self.directory_input(),
+            Some(Present::Step(FlowStep::Bot(_))) => ExpectedInput::Only(None),
+            Some(Present::Step(FlowStep::Record(_))) => self.take.expected_input(),
+            Some(Present::Step(
+                FlowStep::Play(_)
+                | FlowStep::When { .. }
+                | FlowStep::During { .. }
+                | FlowStep::Set { .. }
+                | FlowStep::Assign(_)
+                | FlowStep::GoVariable(_)
+                | FlowStep::Go(_),
+            ))
+            | None => ExpectedInput::Nothing,
+        }
+    }
+
+    /// The caller has answered the present prompt.
+    pub fn handle_input(
+        &mut self,
+        site: &Site,
+        is_open: IsOpen<'_>,
+        answer: &MenuAnswer,
+    ) -> IvrTransition {
+        self.notice = None;
+        let failure = self.failure.take();
+        let transition = self
+            .handle_direct_dial(answer, (site, is_open))
+            .unwrap_or_else(|| self.answer_step(site, is_open, answer));
+        if transition.chosen.is_none() {
+            self.failure = self.failure.or(failure);
+        }
+        transition
+    }
+
+    fn answer_step(
+        &mut self,
+        site: &Site,
+        is_open: IsOpen<'_>,
+        answer: &MenuAnswer,
+    ) -> IvrTransition {
+        let mut chosen = None;
+        let next = match self.present(site) {
+            None => IvrAction::Gone,
+            Some(Present::Menu(menu)) => {
+                let choice = match answer {
+                    MenuAnswer::Key(key) => menu.keys.get(key).map(|way| (key, way)),
+                    MenuAnswer::Silence
+                    | MenuAnswer::Digits(_)
+                    | MenuAnswer::Code { .. }
+                    | MenuAnswer::Found(_)
+                    | MenuAnswer::Unknown
+                    | MenuAnswer::Unchecked => None,
+                };
+                match choice {
+                    Some((key, way)) => {
+                        chosen = Some(key.as_char().to_string());
+                        self.lead(way, By::Key, site, is_open)
+                    }
+                    None => self.fail(menu.tries, &menu.otherwise, site, is_open),
+                }
+            }
+            // The same question would get the same answer for a while.
+            Some(Present::Step(FlowStep::Ask(ask))) if *answer == MenuAnswer::Unchecked => {
+                self.lead(&ask.otherwise, By::Rule, site, is_open)
+            }
+            Some(Present::Step(FlowStep::Ask(ask))) => {
+                let is_taken = match (&ask.digits, answer) {
+                    (DigitRule::Any { into, .. }, MenuAnswer::Digits(digits)) => {
+                        chosen = ask.accepted_value(digits);
+                        if let Some(value) = &chosen {
+                            self.values.insert(into.clone(), value.clone());
+                        }
+                        chosen.is_some()
+                    }
+                    (DigitRule::Code(_) | DigitRule::Checked(_), MenuAnswer::Code { is_right }) => {
+                        *is_right
+                    }
+                    (DigitRule::Checked(check), MenuAnswer::Found(found)) => {
+                        self.apply_secret_check(site, check, found);
+                        true
+                    }
+                    _ => false,
+                };
+                if is_taken {
+                    self.pass(site, is_open)
+                } else {
+                    self.fail(ask.tries, &ask.otherwise, site, is_open)
+                }
+            }
+            Some(Present::Step(FlowStep::LookUp(step))) => {
+                match self.apply_lookup_result(site, step, answer) {
+                    Some(way) => self.lead(way, By::Rule, site, is_open),
+                    None => self.pass(site, is_open),
+                }
+            }
+            Some(Present::Step(FlowStep::Record(_))) => {
+                self.handle_record_input(site, is_open, answer)
+            }
+            Some(Present::Step(FlowStep::Directory(step))) => {
+                return self.handle_directory_input(step, answer, (site, is_open));
+            }
+            // It has been heard, or the site has changed meanwhile.
+            Some(Present::Step(_)) => self.pass(site, is_open),
+        };
+        IvrTransition { chosen, next }
+    }
+
+    /// The values that the caller has typed or spoken, without those that were set or looked up.
+    pub fn collected_values(&self, site: &Site) -> BTreeMap<String, String> {
+        let steps = site.flows.values().flat_map(|flow| &flow.steps);
+        let names = steps.filter_map(|step| match step {
+            FlowStep::Ask(ask) => match &ask.digits {
+                DigitRule::Any { into, .. } => Some(into),
+                DigitRule::Code(_) | DigitRule::Checked(_) => None,
+            },
+            FlowStep::Record(step) => Some(&step.into),
+            FlowStep::Play(_)
+            | FlowStep::When { .. }
+            | FlowStep::During { .. }
+            | FlowStep::Set { .. }
+            | FlowStep::Assign(_)
+            | FlowStep::Go(_)
+            | FlowStep::Directory(_)
+            | FlowStep::GoVariable(_)
+            | FlowStep::Bot(_)
+            | FlowStep::LookUp(_) => None,
+        });
+        let typed = names.filter_map(|name| {
+            let value = self.values.get(name)?;
+            Some((name.clone(), value.clone()))
+        });
+        typed.collect()
+    }
+
+    fn present<'s>(&self, site: &'s Site) -> Option<Present<'s>> {
+        match &self.script {
+            Script::Menu(name) => site.menus.get(name).map(Present::Menu),
+            Script::Flow(name) => {
+                let flow = site.flows.get(name)?;
+                flow.steps.get(self.step).map(Present::Step)
+            }
+            // Callers leave menus and flows for it.
+            Script::Mailbox(_) | Script::Fax(_) => None,
+        }
+    }
+
+    fn flow_steps<'s>(&self, site: &'s Site) -> &'s [FlowStep] {
+        let Script::Flow(name) = &self.script else {
+            return &[];
+        };
+        site.flows
+            .get(name)
+            .map(|flow| flow.steps.as_slice())
+            .unwrap_or_default()
+    }
+
+    /// This step of a flow begins, or a menu.
+    fn begins_at(&mut self, step: usize) {
+        (self.step, self.failed, self.take) = (step, 0, RecordPhase::default());
+        self.offered = None;
+    }
+
+    /// The next step of the flow follows.
+    fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        self.begins_at(self.step + 1);
+        self.follow(site, is_open)
+    }
+
+    /// The caller has not given an answer that the menu or question takes.
+    fn fail(
+        &mut self,
+        tries: u32,
+        otherwise: &IvrTarget,
+        site: &Site,
+        is_open: IsOpen<'_>,
+    ) -> IvrAction {
+        self.failed += 1;
+        self.take = RecordPhase::default();
+        if self.failed >= tries {
+            return self.lead(otherwise, By::Rule, site, is_open);
+        }
+        self.follow(site, is_open)
+    }
+
+    fn lead(&mut self, way: &IvrTarget, by: By, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        match self.leaves(way, by) {
+            Some(next) => next,
+            None => self.follow(site, is_open),
+        }
+    }
+
+    /// Goes where the site leads. Returns what comes next if that is no menu or flow.
+    fn leaves(&mut self, way: &IvrTarget, by: By) -> Option<IvrAction> {
+        let script = match way {
+            IvrTarget::To(Target::Script(script)) if script.is_ivr() => {
+                let script = version_of(&mut self.canaries, Some(&self.script), script.clone());
+                let from = std::mem::replace(&mut self.script, script);
+                if self.before.len() >= limits::SCRIPTS_BACK {
+                    self.before.remove(0);
+                }
+                self.before.push(from);
+                None
+            }
+            IvrTarget::To(target) => return Some(IvrAction::Leaves(target.clone())),
+            IvrTarget::HangUp => return Some(IvrAction::Ends),
+            IvrTarget::Repeat => None,
+            IvrTarget::Back => match self.before.pop() {
+                // Without a key the caller would be led in a circle.
+                None if by == By::Rule => return Some(IvrAction::Ends),
+                before => before,
+            },
+        };
+        if let Some(script) = script {
+            self.script = script;
+        }
+        self.invalid_targets = 0;
+        self.begins_at(0);
+        None
+    }
+
+    /// Carries out the steps that take no time, up to the next prompt.
+    fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
+        for _ in 0..limits::SCRIPT_STEPS {
+            let step = match self.present(site) {
+                None => return IvrAction::Gone,
+                Some(Present::Menu(_)) => return self.stop(IvrAction::Hears),
+                Some(Present::Step(step)) => step,
+            };
+            let way = match step {
+                FlowStep::Play(_)
+                | FlowStep::Ask(_)
+                | FlowStep::Record(_)
+                | FlowStep::Directory(_) => {
+                    return self.stop(IvrAction::Hears);
+                }
+                FlowStep::Bot(_) => return self.stop(IvrAction::Bot),
+                FlowStep::LookUp(step) if self.lookup_request(step).is_some() => {
+                    return self.stop(IvrAction::LooksUp);
+                }
+                // A value in the key is missing, such as the number of a caller who hides it.
+                FlowStep::LookUp(step) => {
+                    self.clear_lookup_values(site, &step.look_up);
+                    Some(step.not_found_target())
+                }
+                FlowStep::Assign(Attribute::Customer(id)) => {
+                    self.assigned
+                        .extend(lookup::expand_bounded(id, &self.values).map(Attribute::Customer));
+                    None
+                }
+                FlowStep::Assign(Attribute::Sms(account, text)) => {
+                    let text = lookup::expand(text, &self.values);
+                    self.assigned
+                        .extend(text.map(|text| Attribute::Sms(account.clone(), text)));
+                    None
+                }
+                FlowStep::Assign(attribute) => {
+                    self.assigned.push(attribute.clone());
+                    None
+                }
+                FlowStep::Set { name, to } => {
+                    self.values.insert(name.clone(), to.clone());
+                    None
+                }
+                FlowStep::When { name, is, go } => {
+                    let is_so = self.values.get(name) == Some(is);
+                    is_so.then_some(go)
+                }
+                FlowStep::During { hours, go } => is_open(hours).then_some(go),
+                FlowStep::Go(go) => Some(go),
+                FlowStep::GoVariable(step) => match self.go_to_variable_target(site, step) {
+                    Some(next) => return next,
+                    None => continue,
+                },
+            };
+            match way {
+                None => self.step += 1,
+                Some(way) => {
+                    if let Some(next) = self.leaves(way, By::Rule) {
+                        return next;
+                    }
+                }
+            }
+        }
+        self.end_at_limit()
+    }
+
+    fn end_at_limit(&mut self) -> IvrAction {
+        self.notice = Some(Announcement::CallFailed(CallFailure::Other));
+        IvrAction::Ends
+    }
+
+    /// The caller stays at this step until there is an answer.
+    fn stop(&mut self, next: IvrAction) -> IvrAction {
+        self.prompt = self.prompt.saturating_add(1);
+        if self.prompt > limits::PROMPTS_PER_CALL {
+            return self.end_at_limit();
+        }
+        if next != IvrAction::Hears {
+            self.notice = None;
+        }
+        next
+    }
+}

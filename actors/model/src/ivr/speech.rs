@@ -1,0 +1,345 @@
+//! Announcements to callers, as words that are played one after the other.
+//!
+//! An [`Announcement`] is stored in the call's row. Its words are the same on every node, because
+//! every node carries the same recordings.
+
+use serde::{Deserialize, Serialize};
+
+use super::numerals::{Numerals, number, quantity};
+use crate::site::NamePart;
+
+/// A language the exchange speaks.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub enum Language {
+    /// English.
+    #[default]
+    En,
+    /// Mandarin.
+    Zh,
+    /// That of a site's prompt pack, by its code: two or three letters, padded with zero. Feature level 2.
+    Pack([u8; 3]),
+}
+
+impl Language {
+    /// The built-in languages.
+    pub const ALL: [Self; 2] = [Self::En, Self::Zh];
+
+    /// The code of a built-in language. For a prompt pack it is that of the fallback, English; see [`Self::code`].
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::En | Self::Pack(_) => "en",
+            Self::Zh => "zh",
+        }
+    }
+
+    /// Its code in the site file.
+    pub fn code(self) -> String {
+        match self {
+            Self::En | Self::Zh => self.as_str().to_owned(),
+            Self::Pack(code) => code
+                .into_iter()
+                .filter(|byte| *byte != 0)
+                .map(char::from)
+                .collect(),
+        }
+    }
+
+    /// The language of the prompt pack with this code.
+    pub fn from_pack_code(code: &str) -> Option<Self> {
+        match *code.as_bytes() {
+            [first, second] => Some(Self::Pack([first, second, 0])),
+            [first, second, third] => Some(Self::Pack([first, second, third])),
+            _ => None,
+        }
+    }
+
+    /// The built-in language with this code.
+    pub fn parse(word: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|language| language.as_str() == word)
+    }
+}
+
+/// A key of a telephone, as its character: `0` to `9`, `*`, `#`, `A` to `D`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename = "Key")]
+pub struct DtmfDigit(u8);
+
+impl Default for DtmfDigit {
+    /// The key `0`.
+    fn default() -> Self {
+        Self(b'0')
+    }
+}
+
+impl DtmfDigit {
+    /// The key with this character; letters in either case.
+    pub fn parse(c: char) -> Option<Self> {
+        let c = c.to_ascii_uppercase();
+        let known = c.is_ascii_digit() || matches!(c, '*' | '#' | 'A'..='D');
+        u8::try_from(c).ok().filter(|_| known).map(Self)
+    }
+
+    /// Its character.
+    pub fn as_char(self) -> char {
+        char::from(self.0)
+    }
+
+    /// The digit it stands for.
+    fn digit(self) -> Option<u64> {
+        self.as_char().to_digit(10).map(u64::from)
+    }
+}
+
+/// An announcement to a caller or agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Announcement {
+    /// The caller's place in the queue, and the keys that work there.
+    Waiting(QueueAnnouncement),
+    /// The caller's place is kept, and the exchange will call back.
+    CallbackKept,
+    /// To an agent: the caller left while the agent answered.
+    CallerLeft,
+    /// Nobody is there at this time.
+    Closed,
+    /// The chosen target failed, and the menu follows.
+    TargetFailed(CallFailure),
+    /// The target failed, and the call ends.
+    CallFailed(CallFailure),
+    /// The caller dialled no valid extension.
+    InvalidExtension,
+    /// Dial-by-name asks for letters.
+    DirectorySearch(NamePart),
+    /// The options after a name.
+    DirectoryChoice,
+    /// No name matches.
+    DirectoryNoMatch,
+    /// The caller skipped the last match.
+    DirectoryNoMore,
+    /// Before a conference room: the PIN is to be typed.
+    PinAsked,
+    /// The last PIN was wrong, and another one is to be typed. The number of wrong ones tells it from those before.
+    PinWrong(u32),
+    /// No right PIN has come, and the call ends.
+    PinRefused,
+    /// The conference room is full.
+    RoomFull,
+    /// No node that is up has the sound that was to be played.
+    SoundMissing,
+    /// To an agent who has heard a message: its caller is not called back.
+    NotCalled,
+    /// To the callee of an abandoned call.
+    NoAgent,
+    /// Which digit adds the callee to the do-not-call list.
+    OptOutOffer,
+    /// The opt-out is stored.
+    OptedOut,
+    /// To an outside number: which digits accept and decline the call.
+    ConfirmCall,
+    /// The introduction to the echo test.
+    EchoIntro,
+    /// The PIN prompt of a room where only moderators have one.
+    ModeratorPinAsked,
+    /// The conference waits for a moderator.
+    RoomWaiting,
+    /// The room is locked.
+    RoomLocked,
+    /// The room is unlocked.
+    RoomUnlocked,
+    /// The listener is muted.
+    Muted,
+    /// The listener is unmuted.
+    Unmuted,
+    /// All but the moderators are muted.
+    AllMuted,
+    /// They may speak again.
+    AllUnmuted,
+    /// A moderator has removed the listener.
+    RemovedFromRoom,
+    /// The last moderator has left, which ends the conference.
+    RoomEnded,
+}
+
+impl Announcement {
+    /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
+    pub fn is_pin_prompt(&self) -> bool {
+        matches!(
+            self,
+            Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_)
+        )
+    }
+}
+
+/// Why a call could not be connected, as far as the caller is told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallFailure {
+    /// The target is busy or declined.
+    Busy,
+    /// It did not answer, is unreachable or was removed.
+    Unavailable,
+    /// Congestion, a limit or an invalid target.
+    Other,
+}
+
+impl CallFailure {
+    /// Classifies a SIP status.
+    pub fn from_status(status: u16) -> Self {
+        match status {
+            486 | 600 | 603 => Self::Busy,
+            408 | 480 => Self::Unavailable,
+            _ => Self::Other,
+        }
+    }
+
+    fn prompt(self) -> PromptToken {
+        match self {
+            Self::Busy => "party-busy",
+            Self::Unavailable => "party-unavailable",
+            Self::Other => "call-failed",
+        }
+    }
+}
+
+/// The content of an announcement to a waiting caller.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+// The description of encodings knows it by this name.
+#[serde(rename = "Standing")]
+pub struct QueueAnnouncement {
+    /// The caller's place, from 1; `None` where places are not told.
+    pub position: Option<u16>,
+    /// The estimated wait in whole minutes, 0 for less than one; `None` where it is not told or not
+    /// known.
+    pub wait_min: Option<u16>,
+    /// The key that takes a callback.
+    pub callback: Option<DtmfDigit>,
+    /// The key that plays adverts.
+    pub advert: Option<DtmfDigit>,
+    /// The key that leaves the queue.
+    pub exit: Option<DtmfDigit>,
+}
+
+impl QueueAnnouncement {
+    /// True when there is nothing to say.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The name of a recording.
+pub type PromptToken = &'static str;
+
+/// The words of an announcement.
+pub fn announcement_prompts<'t>(
+    language: impl Numerals<'t>,
+    announcement: &Announcement,
+) -> Vec<&'t str> {
+    match announcement {
+        Announcement::Waiting(content) => waiting_words(language, content),
+        Announcement::CallbackKept => vec!["callback-kept"],
+        Announcement::CallerLeft => vec!["caller-left"],
+        // The first words are often lost while the user lifts the phone.
+        Announcement::ConfirmCall => vec!["confirm-call"; 3],
+        Announcement::Closed => vec!["closed"],
+        Announcement::TargetFailed(failure) => vec![failure.prompt()],
+        Announcement::CallFailed(failure) => vec![failure.prompt(), "try-later"],
+        Announcement::InvalidExtension => vec!["extension-invalid"],
+        Announcement::DirectorySearch(NamePart::Both) => vec!["directory-both"],
+        Announcement::DirectorySearch(NamePart::First) => vec!["directory-first"],
+        Announcement::DirectorySearch(NamePart::Last) => vec!["directory-last"],
+        Announcement::DirectoryChoice => vec!["directory-choice"],
+        Announcement::DirectoryNoMatch => vec!["directory-no-match"],
+        Announcement::DirectoryNoMore => vec!["directory-no-more"],
+        Announcement::PinAsked => vec!["mail-pin"],
+        Announcement::PinWrong(_) => vec!["pin-wrong", "mail-pin"],
+        Announcement::PinRefused => vec!["pin-refused"],
+        Announcement::RoomFull => vec!["room-full"],
+        Announcement::ModeratorPinAsked => vec!["room-moderator-pin"],
+        Announcement::RoomWaiting => vec!["room-waiting"],
+        Announcement::RoomLocked => vec!["room-locked"],
+        Announcement::RoomUnlocked => vec!["room-unlocked"],
+        Announcement::Muted => vec!["room-muted"],
+        Announcement::Unmuted => vec!["room-unmuted"],
+        Announcement::AllMuted => vec!["room-all-muted"],
+        Announcement::AllUnmuted => vec!["room-all-unmuted"],
+        Announcement::RemovedFromRoom => vec!["room-removed"],
+        Announcement::RoomEnded => vec!["room-ended"],
+        Announcement::EchoIntro => vec!["echo-test"],
+        Announcement::SoundMissing => vec!["sound-missing"],
+        Announcement::NotCalled => vec!["not-called"],
+        Announcement::NoAgent => vec!["no-agent"],
+        Announcement::OptOutOffer => vec!["opt-out-offer"],
+        Announcement::OptedOut => vec!["opted-out"],
+    }
+}
+
+fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -> Vec<&'t str> {
+    let mut words = Vec::new();
+    if let Some(position) = content.position {
+        words.push("position");
+        words.extend(number(language, position.into()));
+        words.push("in-line");
+    }
+    match content.wait_min {
+        None => {}
+        Some(0) => words.extend(["wait", "less-than-a-minute"]),
+        Some(minutes) => {
+            words.push("wait");
+            words.extend(quantity(language, minutes, ["minute", "minutes"]));
+        }
+    }
+    let choices = [
+        (content.callback, "for-callback"),
+        (content.advert, "for-adverts"),
+        (content.exit, "to-leave"),
+    ];
+    for (key, what) in choices {
+        // Keys without a digit have no recording: such a choice is left to the greeting.
+        if let Some(digit) = key.and_then(DtmfDigit::digit) {
+            words.push("press");
+            words.extend(number(language, digit));
+            words.push(what);
+        }
+    }
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_waiting_caller_hears_place_wait_and_choices() {
+        let content = QueueAnnouncement {
+            position: Some(3),
+            wait_min: Some(2),
+            callback: DtmfDigit::parse('1'),
+            advert: None,
+            exit: DtmfDigit::parse('*'),
+        };
+        let said =
+            |language| announcement_prompts(language, &Announcement::Waiting(content)).join(" ");
+        assert_eq!(
+            said(Language::En),
+            "position 3 in-line wait 2 minutes press 1 for-callback"
+        );
+        assert_eq!(
+            said(Language::Zh),
+            "position 3 in-line wait two minutes press 1 for-callback"
+        );
+        let nothing = Announcement::Waiting(QueueAnnouncement::default());
+        assert!(announcement_prompts(Language::En, &nothing).is_empty());
+    }
+
+    #[test]
+    fn keys_are_those_of_a_telephone() {
+        for c in "0123456789*#ABCDabcd".chars() {
+            let key = DtmfDigit::parse(c).expect("a key");
+            assert_eq!(key.as_char(), c.to_ascii_uppercase());
+        }
+        assert_eq!(DtmfDigit::parse('x'), None);
+        assert_eq!(DtmfDigit::parse('五'), None);
+    }
+}

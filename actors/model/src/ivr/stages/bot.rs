@@ -1,0 +1,27 @@
+//! A voice bot session: the methods of the call's row.
+
+use crate::call::CallRow;
+use crate::ivr::flow::bot::{BotSession, BotStatus};
+use crate::limits;
+
+impl CallRow {
+    /// The session of a caller who is at a bot step.
+    pub fn bot_session(&self) -> Option<&BotSession> {
+        self.ivr()?.bot.as_ref()?;
+        self.menus.last()?.bots.last()
+    }
+
+    /// Records the start of a session, if the caller has just reached a bot step.
+    pub fn open_bot_session(&mut self) {
+        let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
+        if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
+            if visit.bots.len() >= limits::ANSWERS_PER_MENU {
+                visit.bots.remove(0);
+            }
+            visit.bots.push(BotSession {
+                bot,
+                status: BotStatus::Connecting,
+            });
+        }
+    }
+}

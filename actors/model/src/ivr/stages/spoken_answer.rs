@@ -1,0 +1,61 @@
+//! An answer recorded in an IVR: the methods of the call's row.
+
+use crate::call::CallRow;
+use crate::call::stage::{Ivr, SpokenAnswer, VoiceCapture};
+use crate::ids::RecordingId;
+use crate::ivr::flow::record::RecordPhase;
+use crate::limits;
+use crate::recording::RecordingRow;
+use crate::site::{RecordStep, RecordingOwner};
+use crate::time::TimeMs;
+
+impl SpokenAnswer {
+    /// The recording.
+    pub fn recording(&self) -> RecordingId {
+        self.speaking.spoken.recording
+    }
+
+    /// True if the caller has answered this step.
+    pub(crate) fn is_for_step(&self, step: &RecordStep) -> bool {
+        self.into == step.into && self.owner == step.owner
+    }
+
+    /// The row of the recording. What is said about a talk belongs to the queue of that talk.
+    pub fn row(&self, call: &CallRow, ended_at: Option<TimeMs>) -> RecordingRow {
+        let queue = match &self.owner {
+            Some(RecordingOwner::Queue(queue)) => Some(queue),
+            Some(RecordingOwner::Mailbox(_)) | None => {
+                call.survey.as_ref().map(|survey| &survey.queue)
+            }
+        };
+        let attribution = call.attribution();
+        let campaign_queue = attribution
+            .campaign_queue
+            .filter(|_| queue.is_none() && attribution.routed_queues().next().is_none());
+        let queue = queue.or(campaign_queue);
+        RecordingRow {
+            queue: queue.cloned(),
+            queues: queue.cloned().into_iter().collect(),
+            campaign_queue: campaign_queue.cloned(),
+            answers: Some(self.into.clone()),
+            ..RecordingRow::new(self.speaking.spoken, call, ended_at)
+        }
+    }
+}
+
+impl Ivr {
+    /// The words that the caller speaks now, or has spoken while two nodes do not have them yet.
+    pub(crate) fn voice_capture(&self) -> Option<&VoiceCapture> {
+        let speaks = matches!(self.run.take, RecordPhase::Speaks | RecordPhase::Saves);
+        let spoken = self.spoken.as_ref().filter(|_| speaks);
+        spoken.map(|spoken| &spoken.speaking)
+    }
+}
+
+impl CallRow {
+    /// The silence that ends what the caller speaks into a mailbox or flow, ms.
+    pub(crate) fn silence_timeout_ms(&self) -> u64 {
+        let spoken = self.ivr().and_then(|guided| guided.spoken.as_ref());
+        spoken.map_or(limits::MESSAGE_SILENCE_MS, |spoken| spoken.silence_ms)
+    }
+}

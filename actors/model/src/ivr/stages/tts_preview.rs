@@ -1,0 +1,12 @@
+//! A TTS preview: its audio and call state.
+
+use crate::call::CallRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::TtsPreview;
+use crate::call::stages::playback::PlaybackAudio;
+
+impl PlaybackAudio for TtsPreview {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+        Audio::Text(self.text.clone(), 0)
+    }
+}

@@ -1,0 +1,144 @@
+//! The abandon limit of a predictive campaign, and the daily counts behind its compliance report.
+//!
+//! A surplus call is one without a reserved agent. It is admitted only if the limit would hold even if it and all other
+//! surplus calls were answered and abandoned. The bound assumes nothing about agents, callees or nodes.
+
+use std::collections::BTreeSet;
+use std::ops::AddAssign;
+
+use serde::{Deserialize, Serialize};
+
+use crate::encoding::decode_row;
+use crate::ids::{CallId, CampaignName, TenantId};
+use crate::limits::COMPLIANCE_DAYS;
+use crate::outbound::pacing::CallProfile;
+use crate::ports::{RowsRead, Table};
+
+/// How far a call of a predictive campaign has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Fate")]
+pub enum PredictiveCallStatus {
+    /// Its agent was connected before the callee was dialled.
+    Reserved,
+    /// A surplus call that no person is known to have answered.
+    Ringing,
+    /// An answering machine was detected.
+    Machine,
+    /// The callee has answered, and has heard neither an agent nor the message in time.
+    Waiting,
+    /// An agent was connected in time.
+    Connected,
+    /// The abandon message started in time.
+    Abandoned,
+}
+
+/// The replicated state of a campaign's predictive dialer. Days are those of the site's time zone, since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DialerState {
+    /// The first day of the latest period; 0 before the first call.
+    pub period: u32,
+    /// Ended calls of that period that a person answered.
+    pub answered: u64,
+    /// Those of them that were abandoned.
+    pub abandoned: u64,
+    /// Live surplus calls that have not reached an agent.
+    pub surplus: BTreeSet<CallId>,
+    /// Those whose callee is waiting for one, oldest first.
+    pub waiting: Vec<CallId>,
+    /// The latest call.
+    pub last_call: Option<CallId>,
+    /// The input of the pacing model.
+    pub profile: CallProfile,
+}
+
+impl DialerState {
+    /// The first day of the period that contains `day`.
+    pub fn period_of(&self, day: u32) -> u32 {
+        match self.period {
+            0 => day,
+            known => day.saturating_sub(
+                (day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - known % COMPLIANCE_DAYS)
+                    % COMPLIANCE_DAYS,
+            ),
+        }
+    }
+
+    /// The answered and abandoned calls of the period that is current on `day`.
+    pub fn counts_on(&self, day: u32) -> (u64, u64) {
+        if self.period_of(day) > self.period {
+            return (0, 0);
+        }
+        (self.answered, self.abandoned)
+    }
+
+    /// How many more surplus calls the limit admits on `day`, if `unconfirmed` answers turn out to be machines.
+    pub fn abandon_budget(&self, limit_percent: u32, day: u32, unconfirmed: u64) -> u64 {
+        let (answered, abandoned) = self.counts_on(day);
+        let answered = answered.saturating_sub(unconfirmed);
+        let limit = u64::from(limit_percent.min(99));
+        // The largest n with (abandoned + n) / (answered + n) <= limit / 100.
+        let most = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
+        most.saturating_sub(u64::try_from(self.surplus.len()).unwrap_or(u64::MAX))
+    }
+}
+
+/// The ended calls of a predictive campaign that were dialled on one day.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ComplianceRow {
+    /// The day.
+    pub day: u32,
+    /// The first day of its period.
+    pub period: u32,
+    /// The abandon limit at the last call.
+    pub limit_percent: u32,
+    /// Calls sent to a trunk.
+    pub dialled: u64,
+    /// Calls answered by a person, including abandoned ones.
+    pub answered: u64,
+    /// Surplus calls that were answered, or interrupted, and reached no agent in time.
+    pub abandoned: u64,
+    /// Abandoned calls whose message started in time.
+    pub messages: u64,
+    /// Calls that rang during a node failure, or whose answer crossed the CANCEL.
+    pub interrupted: u64,
+    /// Answering machines, detected or marked by an agent.
+    pub machines: u64,
+}
+
+impl AddAssign for ComplianceRow {
+    /// Adds the counts of a later row, and takes its day and limit.
+    fn add_assign(&mut self, later: Self) {
+        *self = Self {
+            dialled: self.dialled + later.dialled,
+            answered: self.answered + later.answered,
+            abandoned: self.abandoned + later.abandoned,
+            messages: self.messages + later.messages,
+            interrupted: self.interrupted + later.interrupted,
+            machines: self.machines + later.machines,
+            ..later
+        };
+    }
+}
+
+/// All days of a campaign, oldest first.
+pub fn read_compliance(
+    rows: &(impl RowsRead + ?Sized),
+    campaign: &(TenantId, CampaignName),
+) -> Vec<ComplianceRow> {
+    const CENTURY: usize = 36_600;
+    let days = rows.scan(Table::Compliance, &campaign_prefix(campaign), None, CENTURY);
+    days.iter().filter_map(|(_, row)| decode_row(row)).collect()
+}
+
+/// The key of a campaign's day.
+pub fn compliance_key(campaign: &(TenantId, CampaignName), day: u32) -> Vec<u8> {
+    let mut key = campaign_prefix(campaign);
+    key.extend(day.to_be_bytes());
+    key
+}
+
+fn campaign_prefix((tenant, name): &(TenantId, CampaignName)) -> Vec<u8> {
+    format!("{}\0{}\0", tenant.as_str(), name.as_str()).into_bytes()
+}

@@ -1,0 +1,82 @@
+//! A lead on several lists has one call history, and a row per list. The task's own fields hold the row of the list that
+//! dials it; the other rows are its memberships.
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::data::Variables;
+use crate::ids::ListId;
+use crate::number::E164;
+use crate::outbound::task::Task;
+
+/// A lead's row on a list that does not currently dial it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Membership {
+    /// The list.
+    pub list: ListId,
+    /// Its line in the file.
+    pub line: u64,
+    /// The client's own ID.
+    pub external_id: String,
+    /// The index key of that ID.
+    pub id_hash: Option<u64>,
+    /// The person's name.
+    pub name: String,
+    /// The numbers to dial, the primary first.
+    pub numbers: Vec<E164>,
+    /// The non-empty cells with their headings.
+    pub columns: Vec<(String, String)>,
+    /// The campaign's variables.
+    pub values: Variables,
+    /// The reason for the call.
+    pub why: String,
+    /// POSIX TZ rules of its time zones.
+    pub time_zones: Vec<String>,
+}
+
+impl Task {
+    /// Its current row; `None` without a list.
+    pub fn to_membership(&self) -> Option<Membership> {
+        Some(Membership {
+            list: self.lead.list?,
+            line: self.lead.line,
+            external_id: self.lead.external_id.clone(),
+            id_hash: self.lead.id_hash,
+            name: self.lead.name.clone(),
+            numbers: self.numbers(),
+            columns: self.lead.columns.clone(),
+            values: self.data.values.clone(),
+            why: self.why.clone(),
+            time_zones: self.lead.time_zones.clone(),
+        })
+    }
+
+    /// The lead with its row on `list` as the current one. It is unchanged without such a membership.
+    #[must_use]
+    pub fn on_list(mut self, list: Option<ListId>) -> Self {
+        let Some(index) = self
+            .lead
+            .memberships
+            .iter()
+            .position(|one| Some(one.list) == list)
+        else {
+            return self;
+        };
+        let row = self.lead.memberships.remove(index);
+        if let Some(current) = self.to_membership() {
+            self.lead.memberships.insert(index, current);
+        }
+        if let Some((primary, alternates)) = row.numbers.split_first() {
+            self.is_main_number &= self.number == *primary;
+            (self.number, self.lead.alternates) = (*primary, alternates.to_vec());
+        }
+        if self.case.is_none() {
+            self.why = row.why;
+        }
+        self.data.values = row.values;
+        let lead = &mut self.lead;
+        lead.time_zones = row.time_zones;
+        (lead.list, lead.line, lead.id_hash) = (list, row.line, row.id_hash);
+        (lead.external_id, lead.name, lead.columns) = (row.external_id, row.name, row.columns);
+        self
+    }
+}

@@ -1,0 +1,19 @@
+//! Outbound campaigns: call lists, the dialer and the do-not-call list.
+
+pub mod attempt_log;
+pub mod calling_hours;
+mod calls;
+pub mod campaign;
+pub mod compliance;
+pub mod dial_result;
+mod dnc_outcome;
+pub mod lead;
+pub mod lead_id;
+pub mod list;
+pub mod membership;
+pub mod pacing;
+pub mod recipient;
+mod redial;
+pub mod response;
+pub mod stages;
+pub mod task;

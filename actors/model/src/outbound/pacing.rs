@@ -1,0 +1,217 @@
+//! The predictive pacing model: how many more calls should ring now.
+//!
+//! At any moment ahead, each busy agent and each ringing call occupies an agent with a known probability. A new call is
+//! abandoned if their sum fills the pool when it is answered. Calls are added while that risk is below a threshold,
+//! which rises with the unused abandon allowance; this feedback replaces tuning.
+//!
+//! The model only advises, and uses floating point. `apply` never calls it, and enforces the limit on its own.
+
+use serde::{Deserialize, Serialize};
+
+/// The histograms of ring times cover a minute.
+const BUCKETS: usize = 20;
+const BUCKET_MS: u64 = 3_000;
+/// The histograms are halved at this many calls, so that they follow a changing answer rate.
+const SAMPLES: u32 = 600;
+/// The number of calls over which the talk time is averaged.
+const TALKS: u64 = 50;
+/// Each time this many abandoned calls are unused, the risk threshold rises by the abandon limit.
+const ALLOWANCE_STEP: f64 = 25.0;
+/// The highest threshold, as a multiple of the limit: a saved allowance is not spent in one burst.
+const THRESHOLD_MAX: f64 = 4.0;
+/// Ringing calls per agent. It bounds the pace on a list where nobody answers.
+const CALLS_PER_AGENT: usize = 5;
+
+/// What a campaign's recent calls were like. Integers only, since `apply` maintains it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallProfile {
+    /// Calls answered by a person, by ring time.
+    answered: [u32; BUCKETS],
+    /// All other calls, by ring time.
+    unanswered: [u32; BUCKETS],
+    /// The moving average of the talk time; 0 before the first conversation.
+    talk_ms: u64,
+}
+
+impl CallProfile {
+    /// Adds a call that rang for so long.
+    pub fn add_ring(&mut self, ring_ms: u64, is_answered: bool) {
+        let bucket = usize::try_from(ring_ms / BUCKET_MS).unwrap_or(BUCKETS);
+        let histogram = if is_answered {
+            &mut self.answered
+        } else {
+            &mut self.unanswered
+        };
+        if let Some(count) = histogram.get_mut(bucket.min(BUCKETS - 1)) {
+            *count += 1;
+        }
+        if self.answered.iter().chain(&self.unanswered).sum::<u32>() >= SAMPLES {
+            for count in self.answered.iter_mut().chain(&mut self.unanswered) {
+                *count /= 2;
+            }
+        }
+    }
+
+    /// The share of calls that a person answers, in permille and at least 1. Without calls, all are assumed to.
+    pub fn answer_permille(&self) -> u32 {
+        let answered: u32 = self.answered.iter().sum();
+        let all = answered + self.unanswered.iter().sum::<u32>();
+        (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
+    }
+
+    /// Adds a conversation.
+    pub fn add_talk(&mut self, talk_ms: u64) {
+        let mean = if self.talk_ms == 0 {
+            talk_ms
+        } else {
+            self.talk_ms
+        };
+        self.talk_ms = (mean * (TALKS - 1) + talk_ms) / TALKS;
+    }
+}
+
+/// A [`CallProfile`] with cumulative histograms.
+struct Model {
+    answered: [u32; BUCKETS],
+    unanswered: [u32; BUCKETS],
+    talk_ms: u64,
+}
+
+impl Model {
+    fn new(profile: &CallProfile) -> Self {
+        let cumulate = |mut histogram: [u32; BUCKETS]| {
+            let mut sum = 0;
+            for count in histogram.iter_mut().rev() {
+                sum += *count;
+                *count = sum;
+            }
+            histogram
+        };
+        Self {
+            answered: cumulate(profile.answered),
+            unanswered: cumulate(profile.unanswered),
+            talk_ms: profile.talk_ms,
+        }
+    }
+
+    /// The probability that `load` occupies an agent in `ahead` ms.
+    fn occupies(&self, load: PacingLoad, ahead: u64) -> f64 {
+        match load {
+            PacingLoad::WrapUp { left_ms } => f64::from(u8::from(left_ms > ahead)),
+            PacingLoad::Talking { wrap_ms } if self.talk_ms == 0 || ahead <= wrap_ms => 1.0,
+            PacingLoad::Talking { wrap_ms } => {
+                float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms)
+            }
+            PacingLoad::Ringing { age_ms } => {
+                let answers = longer_than(&self.answered, age_ms);
+                let all = answers + longer_than(&self.unanswered, age_ms);
+                (answers - longer_than(&self.answered, age_ms + ahead)) / all.max(1.0)
+            }
+        }
+    }
+}
+
+/// Something that occupies an agent of the pool, or may soon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PacingLoad {
+    /// An agent in wrap-up.
+    WrapUp {
+        /// Its remaining time.
+        left_ms: u64,
+    },
+    /// An agent on a call.
+    Talking {
+        /// The wrap-up time that follows.
+        wrap_ms: u64,
+    },
+    /// A surplus call.
+    Ringing {
+        /// How long it has rung.
+        age_ms: u64,
+    },
+}
+
+/// The number of occupied agents at one possible moment of a new call's answer.
+struct Forecast {
+    /// The share of answers that come at this moment.
+    weight: f64,
+    mean: f64,
+    variance: f64,
+    /// The probability that a call dialled now is answered before.
+    earlier: f64,
+}
+
+impl Forecast {
+    fn add(&mut self, probability: f64) {
+        self.mean += probability;
+        self.variance += probability * (1.0 - probability);
+    }
+
+    /// The probability that all agents are occupied, by the logistic approximation of the normal distribution.
+    fn risk(&self, agents: f64) -> f64 {
+        let z = (agents - 0.5 - self.mean) / self.variance.sqrt().max(0.01);
+        self.weight / (1.0 + (1.702 * z).exp())
+    }
+}
+
+/// How many calls to add for a pool of `agents`. `allowance` is the number of surplus calls that the limit admits.
+pub fn calls_to_add(
+    profile: &CallProfile,
+    (agents, loads): (usize, &[PacingLoad]),
+    (limit_percent, allowance): (u32, u64),
+) -> usize {
+    let model = Model::new(profile);
+    let answers = longer_than(&model.answered, 0);
+    let buckets = (0u64..)
+        .zip(profile.answered)
+        .filter(|(_, count)| *count > 0);
+    let forecasts = buckets.map(|(bucket, count)| {
+        let ahead = bucket * BUCKET_MS + BUCKET_MS / 2;
+        let mut forecast = Forecast {
+            weight: f64::from(count) / answers,
+            mean: 0.0,
+            variance: 0.0,
+            earlier: model.occupies(PacingLoad::Ringing { age_ms: 0 }, ahead),
+        };
+        for load in loads {
+            forecast.add(model.occupies(*load, ahead));
+        }
+        forecast
+    });
+    let mut forecasts: Vec<Forecast> = forecasts.collect();
+    if forecasts.is_empty() {
+        return 0;
+    }
+    let factor = (float(allowance) / ALLOWANCE_STEP).min(THRESHOLD_MAX);
+    let threshold = (f64::from(limit_percent) / 100.0 * factor).min(0.5);
+    let ringing = loads
+        .iter()
+        .filter(|load| matches!(load, PacingLoad::Ringing { .. }));
+    let most = (agents * CALLS_PER_AGENT).saturating_sub(ringing.count());
+    let most = most.min(usize::try_from(allowance).unwrap_or(usize::MAX));
+    for added in 0..most {
+        if forecasts
+            .iter()
+            .map(|one| one.risk(float(agents)))
+            .sum::<f64>()
+            > threshold
+        {
+            return added;
+        }
+        for forecast in &mut forecasts {
+            forecast.add(forecast.earlier);
+        }
+    }
+    most
+}
+
+/// The calls of a cumulative histogram that rang longer than `ms`.
+fn longer_than(histogram: &[u32; BUCKETS], ms: u64) -> f64 {
+    let bucket = usize::try_from(ms / BUCKET_MS).unwrap_or(BUCKETS);
+    let at = |bucket: usize| f64::from(histogram.get(bucket).copied().unwrap_or(0));
+    at(bucket) - (at(bucket) - at(bucket + 1)) * float(ms % BUCKET_MS) / float(BUCKET_MS)
+}
+
+fn float(number: impl TryInto<u32>) -> f64 {
+    f64::from(number.try_into().unwrap_or(u32::MAX))
+}

@@ -1,0 +1,81 @@
+//! Retry rules by dial result, and the rotation over a lead's numbers.
+
+use crate::limits::DAY_MS;
+use crate::number::E164;
+use crate::outbound::dial_result::DialResult;
+use crate::outbound::task::Task;
+use crate::site::{CampaignSpec, Retry};
+
+/// A busy callee is at the phone, so an early retry has the best chance.
+const BUSY_DELAY_MS: u64 = 15 * 60_000;
+
+impl CampaignSpec {
+    /// The next step after a call that reached nobody. For an invalid number, `Done` retires only that number.
+    pub fn redial_after(&self, result: DialResult) -> Retry {
+        self.redial.get(&result).copied().unwrap_or(match result {
+            DialResult::InvalidNumber => Retry::Done,
+            DialResult::Busy if self.has_default_delays => Retry::Again(BUSY_DELAY_MS),
+            DialResult::Machine | DialResult::Rejected if self.has_default_delays => {
+                Retry::Again(DAY_MS)
+            }
+            _ => Retry::Again(self.pause_ms),
+        })
+    }
+}
+
+impl Task {
+    /// The delay before its next call, ms; `None` if the result of the last one ends it.
+    pub fn redial_delay_ms(&self, spec: &CampaignSpec) -> Option<u64> {
+        let Some(result) = self.attempts.last().and_then(|last| last.result) else {
+            return Some(spec.pause_ms);
+        };
+        match spec.redial_after(result) {
+            Retry::Again(delay_ms) => Some(delay_ms),
+            // No phone has rung, so the next number need not wait.
+            _ if result == DialResult::InvalidNumber && self.has_valid_number() => Some(0),
+            Retry::Done | Retry::Never => None,
+        }
+    }
+
+    /// The numbers for its next call, best first: the one at which the person has just answered, or else the next.
+    pub fn dial_order(&self, spec: &CampaignSpec) -> Vec<E164> {
+        let mut numbers = self.numbers();
+        if let Some(last) = self.attempts.last()
+            && let Some(position) = numbers.iter().position(|number| *number == last.number)
+        {
+            let has_answered = matches!(
+                last.result,
+                Some(DialResult::Answered | DialResult::Abandoned)
+            );
+            numbers.rotate_left(position + usize::from(!has_answered));
+        }
+        // Without a valid number, it is open only because somebody has rescheduled it.
+        if spec.redial_after(DialResult::InvalidNumber) == Retry::Done && self.has_valid_number() {
+            numbers.retain(|number| !self.is_invalid(*number));
+        }
+        numbers
+    }
+
+    /// The number whose calling hours it waits for.
+    pub fn next_number(&self, spec: &CampaignSpec) -> E164 {
+        self.dial_order(spec)
+            .first()
+            .copied()
+            .unwrap_or(self.number)
+    }
+
+    pub fn has_valid_number(&self) -> bool {
+        self.numbers()
+            .into_iter()
+            .any(|number| !self.is_invalid(number))
+    }
+
+    fn is_invalid(&self, number: E164) -> bool {
+        let latest = self
+            .attempts
+            .iter()
+            .skip(self.lead.recycled_attempts)
+            .rfind(|attempt| attempt.number == number);
+        latest.is_some_and(|attempt| attempt.result == Some(DialResult::InvalidNumber))
+    }
+}

@@ -1,0 +1,34 @@
+//! A campaign call that awaits an agent: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{AwaitingAgent, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+use crate::pbx::calls::is_ringing_leg;
+
+impl CallRow {
+    /// True while the callee of a surplus call waits for an agent.
+    pub fn is_connecting(&self) -> bool {
+        matches!(self.stage, Stage::Connecting(_))
+    }
+
+    /// True if no agent's phone rings for that callee.
+    pub fn needs_agent(&self) -> bool {
+        self.is_connecting() && !self.legs.iter().any(is_ringing_leg)
+    }
+}
+
+impl StageView for AwaitingAgent {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+}

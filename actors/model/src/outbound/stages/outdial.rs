@@ -1,0 +1,43 @@
+//! A campaign call being dialled: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Outdial, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+use crate::time::TimeMs;
+
+impl From<Outdial> for Stage {
+    fn from(outdial: Outdial) -> Self {
+        Self::Outdial(outdial)
+    }
+}
+
+impl CallRow {
+    /// The ring timeout of a call in this stage.
+    pub fn outdial_until(&self) -> Option<TimeMs> {
+        match &self.stage {
+            Stage::Outdial(stage) => Some(stage.until),
+            _ => None,
+        }
+    }
+}
+
+impl StageView for Outdial {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Ringing
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    /// The callee would be rung a second time, unless the INVITE is continued (`continuable_leg`).
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        false
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,36 @@
+//! Preview dialling: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::Preview;
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+use crate::ivr::speech::DtmfDigit;
+
+pub const DIAL_DIGIT: char = '1';
+
+impl CallRow {
+    /// True until the agent dials or skips a previewed task.
+    pub fn is_preview(&self) -> bool {
+        self.task.as_ref().is_some_and(|task| task.is_preview) && !self.is_over()
+    }
+
+    /// True if this digit dials the previewed task.
+    pub fn is_preview_dial_digit(&self, key: DtmfDigit) -> bool {
+        key.as_char() == DIAL_DIGIT && self.is_preview()
+    }
+}
+
+impl StageView for Preview {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+}

@@ -1,0 +1,459 @@
+//! Tasks: calls that agents make for campaigns; and the numbers that nobody may dial for them.
+//!
+//! A task keeps each attempt with its number, time, agent and call. Together with the records and recordings of
+//! those calls that is the proof of what was done, and with which consent. Like customers, tasks are rows on disk
+//! only.
+
+pub mod keys;
+
+use serde::{Deserialize, Serialize};
+
+use crate::breaker::dial::{Dispute, Refunds};
+use crate::call::Disposition;
+use crate::call::cdr::{CdrRow, read_cdr};
+use crate::conversation::MessageStatus;
+use crate::crm::history::WrittenBy;
+use crate::encoding::decode_row;
+use crate::ids::{
+    AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, QueueName, TaskId, TenantId,
+};
+use crate::limits;
+use crate::number::E164;
+use crate::outbound::compliance::PredictiveCallStatus;
+use crate::outbound::dial_result::DialResult;
+use crate::outbound::lead::Lead;
+use crate::outbound::recipient::TaskData;
+use crate::outbound::response::TaskResponse;
+use crate::ports::{Rows, RowsRead, Table};
+use crate::site::Site;
+use crate::time::TimeMs;
+
+/// How far a task has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TaskState {
+    /// Nobody has called yet.
+    #[default]
+    Due,
+    /// An agent is calling.
+    Dialling {
+        /// The call.
+        call: CallId,
+        /// The agent.
+        agent: AgentId,
+    },
+    /// Somebody has called, and will call again.
+    Again,
+    /// Nobody will call again for it.
+    Done,
+    /// The customer does not want to be called.
+    Never,
+    /// Its SMS or e-mail is in the outbox. It counts as due, but is off the call list.
+    Sending,
+}
+
+impl TaskState {
+    /// The words of all states, in the order in which a task comes to them.
+    pub const WORDS: [&str; 5] = ["due", "dialling", "again", "done", "never"];
+
+    /// The word in lists.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Due | Self::Sending => "due",
+            Self::Dialling { .. } => "dialling",
+            Self::Again => "again",
+            Self::Done => "done",
+            Self::Never => "never",
+        }
+    }
+
+    /// True while somebody calls, or is to call.
+    pub fn is_open(&self) -> bool {
+        match self {
+            Self::Due | Self::Dialling { .. } | Self::Again | Self::Sending => true,
+            Self::Done | Self::Never => false,
+        }
+    }
+}
+
+/// A call that an agent has made for a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// The call.
+    pub call: CallId,
+    /// When the agent took the task.
+    pub at: TimeMs,
+    /// The number.
+    pub number: E164,
+    /// The agent; empty if the call had none.
+    pub agent: AgentId,
+    /// The predictive dialer abandoned it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_abandoned: bool,
+    /// How the call ended; `None` while it goes on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub disposition: Option<Disposition>,
+    /// Stored from feature level 3; read it through [`Attempt::dial_result`].
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub result: Option<DialResult>,
+    /// The outcome that the agent has chosen.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcome: Option<String>,
+}
+
+/// A call that agents have to make for a campaign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Task {
+    /// Its id.
+    pub id: TaskId,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The customer to be called.
+    pub customer: Option<CustomerId>,
+    /// The number to be called.
+    pub number: E164,
+    /// The number is the main one of the customer, and changes with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_main_number: bool,
+    /// How far it has come.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub state: TaskState,
+    /// Nobody calls before this time.
+    pub due: TimeMs,
+    /// The agent who has promised to call. After a while, others may do it too.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The case for which it is.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub case: Option<CaseId>,
+    /// The reason of the call, as the agent reads it; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+    /// The consent on which the campaign relied when the task was made; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub consent: String,
+    /// When it was made.
+    pub made_at: TimeMs,
+    /// Its maker.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub made_by: WrittenBy,
+    /// When it was changed last.
+    pub changed_at: TimeMs,
+    /// Attempts since the customer last agreed on a time. The campaign says how many there may be.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tries: u32,
+    /// All attempts, oldest first.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub attempts: Vec<Attempt>,
+    /// The time on which agent and customer have agreed in the call that goes on, or was the last one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agreed: Option<TimeMs>,
+    /// No call follows the one that goes on, whatever becomes of it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_last: bool,
+    /// An agent has talked with the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_reached: bool,
+    /// Why it waits or has ended, if that is not plain from its attempts; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub note: String,
+    /// Its appointment and variables.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub data: TaskData,
+    /// Its variant, answers and message.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub response: TaskResponse,
+    /// Its calls that cost no attempt.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub refunds: Refunds,
+    /// Its last call, if that spent an attempt but may have failed by a provider's fault.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub disputed: Option<Dispute>,
+    /// Its list, columns and alternate numbers.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub lead: Lead,
+}
+
+impl Task {
+    /// The call that is being made for it.
+    pub fn call(&self) -> Option<CallId> {
+        match &self.state {
+            TaskState::Dialling { call, .. } => Some(*call),
+            TaskState::Due
+            | TaskState::Again
+            | TaskState::Done
+            | TaskState::Never
+            | TaskState::Sending => None,
+        }
+    }
+
+    /// True during its call, or while its message is in the outbox.
+    pub fn is_in_progress(&self) -> bool {
+        self.call().is_some() || self.state == TaskState::Sending
+    }
+
+    /// True if the person was reached, was left a voicemail, or may have received its message.
+    pub fn has_made_contact(&self) -> bool {
+        let message = self.response.message.as_ref();
+        self.is_reached
+            || message.is_some_and(|message| message.status == MessageStatus::Unknown)
+            || self
+                .attempts
+                .iter()
+                .any(|one| one.disposition == Some(Disposition::Answered))
+    }
+
+    /// True if another task for the same person and purpose was added at or after `since`.
+    pub fn is_superseded(&self, rows: &(impl RowsRead + ?Sized), since: TimeMs) -> bool {
+        let tasks = tasks_of_person(rows, &self.tenant, self.number, self.customer.as_ref());
+        tasks.iter().any(|other| {
+            other.id > self.id
+                && other.made_at >= since
+                && other.campaign == self.campaign
+                && other.case == self.case
+                && other.data.has_same_purpose(&self.data)
+        })
+    }
+
+    /// When anybody may take it: the agent who has promised to call comes first for a while.
+    pub fn open_to_all_at(&self) -> TimeMs {
+        match &self.agent {
+            Some(_) => self.due.plus(limits::TASK_KEPT_MS),
+            None => self.due,
+        }
+    }
+
+    /// Somebody is to call again at this time, on which the customer has agreed.
+    pub fn reschedule(&mut self, at: TimeMs) {
+        self.state = if self.attempts.is_empty() {
+            TaskState::Due
+        } else {
+            TaskState::Again
+        };
+        (self.due, self.tries) = (at, 0);
+        self.note.clear();
+    }
+
+    /// The outcome of the last attempt.
+    pub fn outcome(&self) -> Option<&str> {
+        self.attempts.last()?.outcome.as_deref()
+    }
+
+    /// The attempt that was made with a call.
+    pub fn attempt_mut(&mut self, call: CallId) -> Option<&mut Attempt> {
+        self.attempts.iter_mut().find(|one| one.call == call)
+    }
+}
+
+/// The wish for a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewTask {
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The customer to be called.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub customer: Option<CustomerId>,
+    /// The number to be called; `None` = the main one of the customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub number: Option<E164>,
+    /// Nobody calls before this time; `None` = at once.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub due: Option<TimeMs>,
+    /// The case for which it is.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub case: Option<CaseId>,
+    /// The agent who has promised to call.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent: Option<AgentId>,
+    /// The reason of the call, as the agent reads it; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+    /// Its appointment and variables.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub data: TaskData,
+}
+
+/// A number that nobody may dial for a campaign.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OptOut {
+    /// The client whose list it is on; `None` for the global list.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The number.
+    pub number: E164,
+    /// Since when.
+    pub at: TimeMs,
+    /// The writer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub by: WrittenBy,
+    /// The reason; may be empty.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub why: String,
+    /// The call in which the customer has said so.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub call: Option<CallId>,
+    /// The SMS accounts that were sent a STOP; empty if the entry has any other reason.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub sms_stops: std::collections::BTreeSet<crate::ids::AccountId>,
+}
+
+impl OptOut {
+    /// True while only STOP texts have asked for it, so that START would remove it. Never before feature level 3.
+    pub fn is_from_sms(&self) -> bool {
+        !self.sms_stops.is_empty()
+    }
+
+    /// True while only one import has asked for it, so that an undo would remove it. Never before feature level 3.
+    pub fn is_from_import(&self) -> bool {
+        matches!(self.by, WrittenBy::Import(_))
+    }
+}
+
+/// The task for which a call is made, as the call and its record keep it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallTask {
+    /// The task.
+    pub id: TaskId,
+    /// The campaign.
+    pub campaign: CampaignName,
+    /// The number to be called.
+    pub number: E164,
+    /// The agent who calls; empty while there is none.
+    pub agent: AgentId,
+    /// The exchange has given the task to the agent, who did not ask for it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_paced: bool,
+    /// The agent is previewing the task, and has not chosen to dial.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_preview: bool,
+    /// How the call counts for the abandon limit; `None` unless the campaign is predictive.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub fate: Option<PredictiveCallStatus>,
+    /// The day on which it counts there.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub day: u32,
+    /// The campaign's queue when the call was dialled.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue: Option<QueueName>,
+    /// The lead's own time zones, as POSIX TZ rules.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub time_zones: Vec<String>,
+}
+
+impl CallTask {
+    /// False for a call that was dialled without an agent, and has got none.
+    pub fn has_agent(&self) -> bool {
+        !self.agent.as_str().is_empty()
+    }
+}
+
+/// The task with this id.
+pub fn read_task(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: TaskId) -> Option<Task> {
+    decode_row(&rows.get(Table::Task, &keys::task(tenant, id))?)
+}
+
+/// True if the number is on the global DNC list, or on that of the campaign's client.
+pub fn is_do_not_call(
+    rows: &(impl RowsRead + ?Sized),
+    site: &Site,
+    campaign: &CampaignName,
+    number: E164,
+) -> bool {
+    let client = site
+        .campaign(campaign)
+        .and_then(|spec| site.client_of_campaign(spec));
+    let is_on = |list: Option<&ClientName>| {
+        rows.get(Table::OptOut, &keys::dnc_entry(&site.tenant, list, number))
+            .is_some()
+    };
+    is_on(None) || client.is_some() && is_on(client)
+}
+
+/// A number's entries in all DNC lists, including those of removed clients.
+pub fn dnc_entries(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+) -> Vec<OptOut> {
+    let mut entries = Vec::from_iter(read_opt_out(rows, tenant, number));
+    let (prefix, mut after) = (keys::client_dnc_lists(tenant), None::<Vec<u8>>);
+    while let Some((mut key, _)) = rows.scan(Table::OptOut, &prefix, after.as_deref(), 1).pop() {
+        let suffix = number.to_be_bytes();
+        key.truncate(key.len().saturating_sub(suffix.len()));
+        let row = rows.get(Table::OptOut, &[key.as_slice(), &suffix].concat());
+        entries.extend(row.and_then(|row| decode_row::<OptOut>(&row)));
+        // Skips the rest of this list.
+        key.extend(u64::MAX.to_be_bytes());
+        after = Some(key);
+    }
+    entries
+}
+
+/// A number's entry in the global DNC list.
+pub fn read_opt_out(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+) -> Option<OptOut> {
+    decode_row(&rows.get(Table::OptOut, &keys::opt_out(tenant, number))?)
+}
+
+/// The newest tasks of a number, then those of its customer, in all campaigns. A task may appear twice.
+pub fn tasks_of_person(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    number: E164,
+    customer: Option<&CustomerId>,
+) -> Vec<Task> {
+    std::iter::once(keys::by_number(tenant, number))
+        .chain(customer.map(|customer| keys::by_customer(tenant, customer)))
+        .flat_map(|prefix| tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE))
+        .collect()
+}
+
+/// Tasks to which the index rows lead that begin like this, in the order of the rows, at most so many.
+pub fn tasks_by_index(
+    rows: &(impl RowsRead + ?Sized),
+    tenant: &TenantId,
+    (prefix, after): (&[u8], Option<&[u8]>),
+    most: usize,
+) -> Vec<Task> {
+    let page = rows.scan(Table::TaskIndex, prefix, after, most);
+    let ids = page.iter().filter_map(|(key, _)| keys::id_of(key));
+    ids.filter_map(|id| read_task(rows, tenant, id)).collect()
+}
+
+impl Task {
+    /// Updates an attempt's result, and whether the person counts as reached, after a change of the call's outcome.
+    pub fn apply_machine_mark(&mut self, cdr: &CdrRow) -> Option<()> {
+        let result = cdr.first_answered_at().and(cdr.dial_result())?;
+        self.attempt_mut(cdr.call)
+            .filter(|attempt| attempt.dial_result() != Some(result))?
+            .result = Some(result);
+        self.is_reached = !self.response.answers.is_empty()
+            || self
+                .attempts
+                .iter()
+                .any(|attempt| attempt.dial_result() == Some(DialResult::Answered));
+        Some(())
+    }
+
+    /// True if the previous call to this call's number got an `invalid_number` that was put down to an outage. A
+    /// second one stands, or a list of dead numbers would keep excusing itself.
+    pub fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
+        let mut attempts = self
+            .attempts
+            .iter()
+            .rev()
+            .skip_while(|one| one.call != call);
+        let number = attempts.next().map(|one| one.number);
+        attempts
+            .find(|one| Some(one.number) == number)
+            .filter(|previous| previous.result == Some(DialResult::Failed))
+            .and_then(|previous| read_cdr(rows, previous.call))
+            .is_some_and(|cdr| cdr.dial_result() == Some(DialResult::InvalidNumber))
+    }
+}

@@ -1,0 +1,47 @@
+//! PBX: the methods of a call's rows that this domain uses.
+
+use crate::call::{CallRow, Cause, DesiredLegState, LegRow};
+use crate::limits;
+use crate::pbx::transfer::Transfer;
+
+/// True for a phone that rings, or is about to.
+pub fn is_ringing_leg(leg: &LegRow) -> bool {
+    leg.target.is_some() && leg.is_live() && leg.want == DesiredLegState::Alert
+}
+
+impl Cause {
+    /// A phone sent the call on to a number that leads nowhere (Q.850: unallocated number).
+    pub const NOT_FORWARDED: Self = Self {
+        status: 480,
+        q850: 1,
+    };
+
+    /// No call rings or is parked there (Q.850: no call suspended).
+    pub const NOTHING_THERE: Self = Self {
+        status: 480,
+        q850: 85,
+    };
+    /// Another call is parked there (Q.850: call identity in use).
+    pub const PLACE_TAKEN: Self = Self {
+        status: 486,
+        q850: 84,
+    };
+    /// The party that parks has as many others parked as it may (Q.850: resource unavailable).
+    pub const MANY_PARKED: Self = Self {
+        status: 486,
+        q850: 47,
+    };
+}
+
+impl CallRow {
+    /// Keeps the outcome of a REFER on a room leg for its NOTIFY. A room accepts any number of them, so the oldest
+    /// entry without talk time gives way.
+    pub fn record_room_refer(&mut self, transfer: Transfer) {
+        if self.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
+            && let Some(oldest) = self.transfers.iter().position(|one| one.talk.is_none())
+        {
+            self.transfers.remove(oldest);
+        }
+        self.transfers.push(transfer);
+    }
+}

@@ -1,0 +1,91 @@
+//! The state of a moderated conference room, and its keypad controls.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::CallRow;
+use crate::ids::LegId;
+use crate::ivr::speech::{Announcement, Language};
+use crate::time::TimeMs;
+
+pub const MUTE: &str = "*1";
+pub const LOCK: &str = "*2";
+pub const REMOVE_LAST: &str = "*3";
+pub const MUTE_ALL: &str = "*5";
+
+/// A moderated conference.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moderation {
+    /// The language of its prompts.
+    pub language: Language,
+    /// Everybody in the room.
+    pub seats: BTreeMap<LegId, Seat>,
+    /// Participants hear music until a moderator arrives.
+    pub is_waiting: bool,
+    /// Only moderators may enter.
+    pub is_locked: bool,
+    /// Only moderators are heard.
+    pub is_all_muted: bool,
+}
+
+/// A party of a moderated conference.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Seat {
+    /// It entered the moderator PIN.
+    pub is_moderator: bool,
+    /// It has muted itself.
+    pub is_muted: bool,
+    /// The prompt that it hears instead of the conference.
+    pub prompt: Option<Announcement>,
+    /// It is disconnected after that prompt, and at this time at the latest.
+    pub leaves_by: Option<TimeMs>,
+}
+
+impl Moderation {
+    pub fn has_moderator(&self) -> bool {
+        self.seats.values().any(|seat| seat.is_moderator)
+    }
+
+    pub fn is_moderator(&self, leg: LegId) -> bool {
+        self.seats.get(&leg).is_some_and(|seat| seat.is_moderator)
+    }
+
+    /// True if the others hear this leg.
+    pub(crate) fn is_audible(&self, leg: LegId) -> bool {
+        self.seats.get(&leg).is_some_and(|seat| {
+            !seat.is_muted && seat.leaves_by.is_none() && (seat.is_moderator || !self.is_all_muted)
+        })
+    }
+
+    /// The keypad controls of a leg.
+    pub fn controls(&self, leg: LegId) -> &'static [&'static str] {
+        match self.seats.get(&leg) {
+            Some(seat) if seat.is_moderator => &[MUTE, LOCK, REMOVE_LAST, MUTE_ALL],
+            Some(seat) if seat.leaves_by.is_none() => &[MUTE],
+            Some(_) | None => &[],
+        }
+    }
+
+    /// The participants who are neither moderators nor being disconnected.
+    pub fn participants_mut(&mut self) -> impl Iterator<Item = &mut Seat> {
+        self.seats.values_mut().filter(|seat| seat.is_participant())
+    }
+}
+
+impl Seat {
+    pub fn is_participant(&self) -> bool {
+        !self.is_moderator && self.leaves_by.is_none()
+    }
+}
+
+impl CallRow {
+    /// The state of its room, if that is moderated.
+    pub fn moderation(&self) -> Option<&Moderation> {
+        self.conference()?.moderation.as_deref()
+    }
+
+    pub fn moderation_mut(&mut self) -> Option<&mut Moderation> {
+        self.conference_mut()?.moderation.as_deref_mut()
+    }
+}

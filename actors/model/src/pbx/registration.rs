@@ -1,0 +1,482 @@
+//! Registrations: the contacts of an extension (RFC 3261 §10.3).
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::call::{FlowRef, LegTarget};
+use crate::ids::{Extension, TenantId, TokenId};
+use crate::limits;
+use crate::time::TimeMs;
+
+/// One contact of a phone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Binding {
+    /// Contact URI as the phone gave it.
+    pub contact: String,
+    /// How the REGISTER came.
+    pub flow: FlowRef,
+    /// Call-ID of the last REGISTER that touched it.
+    pub call_id: String,
+    /// CSeq of that REGISTER.
+    pub cseq: u32,
+    /// When it ends.
+    pub expires_at: TimeMs,
+    /// Preference, 0 to 1000 (q = 0.0 to 1.0).
+    pub q: u16,
+    /// `+sip.instance` and `reg-id` of RFC 5626, when given.
+    pub instance: Option<(String, u32)>,
+    /// When the phone registered last.
+    pub seen_at: TimeMs,
+    /// True if the phone has not responded at all to a call since then.
+    pub is_silent: bool,
+    /// See [`ContactRequest::server`].
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub server: Option<String>,
+    /// The session or token of an agent desktop's softphone. The binding ends with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub token: Option<TokenId>,
+    /// The User-Agent header.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub user_agent: Option<String>,
+}
+
+impl Binding {
+    /// Where a leg to this phone is sent.
+    pub fn target(&self) -> LegTarget {
+        LegTarget {
+            uri: self.contact.clone(),
+            flow: Some(self.flow.clone()),
+        }
+    }
+
+    /// True if a leg to `target` was sent to this phone.
+    pub fn matches_target(&self, target: &LegTarget) -> bool {
+        let remote = target.flow.as_ref().map(|flow| flow.remote);
+        remote == Some(self.flow.remote) && target.uri == self.contact
+    }
+
+    /// True when this request only checks whether a second server is there. Some phones do that by
+    /// removing a contact that they never registered at that server. A phone that really leaves
+    /// does so where it registered, or goes on with the Call-ID of its registration (RFC 3261
+    /// §10.2).
+    fn is_checked_by(&self, wish: &Register) -> bool {
+        self.call_id != wish.call_id && self.flow.local.ip() != wish.flow.local.ip()
+    }
+
+    /// True when `wish` names the same phone: same instance and flow number, or the same contact.
+    /// Phones behind two home routers may have the same contact, so two instances with one contact
+    /// are the same phone only if it calls from the same address, through the same proxies: then it
+    /// has forgotten its first instance. One instance with two flow numbers has two contacts (RFC
+    /// 5626).
+    fn is_same(&self, wish: &ContactRequest, flow: &FlowRef) -> bool {
+        let same_contact = self.contact == wish.contact;
+        match (&self.instance, &wish.instance) {
+            (Some(ours), Some(theirs)) => {
+                let remote = wish.listens_at.unwrap_or(flow.remote);
+                let is_there = self.flow.remote == remote && self.flow.path == flow.path;
+                ours == theirs || (ours.0 != theirs.0 && same_contact && is_there)
+            }
+            _ => same_contact,
+        }
+    }
+}
+
+/// One contact in a REGISTER, with the request for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "ContactWish")]
+pub struct ContactRequest {
+    /// Contact URI.
+    pub contact: String,
+    /// Wanted lifetime, s; 0 removes the binding.
+    pub expires_s: u32,
+    /// Preference, 0 to 1000.
+    pub q: u16,
+    /// `+sip.instance` and `reg-id`.
+    pub instance: Option<(String, u32)>,
+    /// Where the phone takes calls, when that is not where its REGISTER came from.
+    pub listens_at: Option<SocketAddr>,
+    /// The phone only wants to know whether this server answers; nothing changes.
+    pub is_check: bool,
+    /// The name by which the phone knows this exchange, if it is neither an address nor a domain of the site. The
+    /// phone writes it into the numbers to which it passes calls on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub server: Option<String>,
+    /// The session or token of an agent desktop's softphone. The binding ends with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub token: Option<TokenId>,
+    /// The User-Agent header. A refresh omits an unchanged one, and so keeps its positional encoding.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub user_agent: Option<String>,
+}
+
+impl ContactRequest {
+    /// Its own User-Agent, or that of the binding that it refreshes.
+    fn user_agent_after(&self, previous: Option<&Binding>, call_id: &str) -> Option<String> {
+        let refreshed = previous.filter(|binding| binding.call_id == call_id);
+        self.user_agent
+            .clone()
+            .or_else(|| refreshed?.user_agent.clone())
+    }
+}
+
+/// The content of a REGISTER.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Register {
+    /// The extension's tenant.
+    pub tenant: TenantId,
+    /// The extension.
+    pub extension: Extension,
+    /// How it came.
+    pub flow: FlowRef,
+    /// Call-ID.
+    pub call_id: String,
+    /// CSeq number.
+    pub cseq: u32,
+    /// Contacts; empty with `remove_all` unset asks for the list only.
+    pub contacts: Vec<ContactRequest>,
+    /// `Contact: *` with `Expires: 0`.
+    pub remove_all: bool,
+}
+
+/// The contacts of one extension.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegistrationRow {
+    /// The extension's tenant.
+    pub tenant: TenantId,
+    /// The extension.
+    pub extension: Extension,
+    /// Its bindings, oldest first.
+    pub bindings: Vec<Binding>,
+    /// True once a contact had to leave for a newer one, until there is room again.
+    pub is_crowded: bool,
+}
+
+/// The result of a REGISTER.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegisterResult {
+    /// The contacts of its extension.
+    pub row: RegistrationRow,
+    /// The contact that had to leave, if it is the first since the extension had fewer than it may.
+    /// Later ones are not reported.
+    pub displaced: Option<String>,
+}
+
+/// Why a REGISTER was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RegisterRejection {
+    /// An older CSeq of the same Call-ID (RFC 3261 §10.3 step 7): answered 500.
+    OutOfOrder,
+    /// It names more contacts than an extension may have: answered 403.
+    TooMany,
+}
+
+impl RegistrationRow {
+    /// True if a phone of the extension knows this exchange by that name.
+    pub fn uses_server_name(&self, name: &str) -> bool {
+        let mut servers = self.bindings.iter().filter_map(|one| one.server.as_ref());
+        servers.any(|server| server.eq_ignore_ascii_case(name))
+    }
+
+    /// The row after `wish`, which is carried out completely or not at all.
+    ///
+    /// If the extension then has too many contacts, older ones leave: those that did not answer a
+    /// call first, then the least recently refreshed one of the host with the most. So a program
+    /// that takes a new port at each start never locks itself out, and one that fills all places
+    /// from its host displaces only its own.
+    pub fn with_register(
+        &self,
+        wish: &Register,
+        now: TimeMs,
+    ) -> Result<RegisterResult, RegisterRejection> {
+        let mut bindings = self.bindings.clone();
+        bindings.retain(|binding| binding.expires_at > now);
+        let is_crowded = self.is_crowded && bindings.len() >= limits::BINDINGS_PER_EXTENSION;
+        let stale = |binding: &Binding| binding.call_id == wish.call_id && binding.cseq > wish.cseq;
+        if wish.remove_all {
+            if bindings.iter().any(stale) {
+                return Err(RegisterRejection::OutOfOrder);
+            }
+            bindings.clear();
+        }
+        for contact in wish.contacts.iter().filter(|contact| !contact.is_check) {
+            let place = bindings
+                .iter()
+                .position(|binding| binding.is_same(contact, &wish.flow));
+            if place
+                .and_then(|place| bindings.get(place))
+                .is_some_and(stale)
+            {
+                return Err(RegisterRejection::OutOfOrder);
+            }
+            let place = place.unwrap_or(bindings.len());
+            if contact.expires_s == 0 {
+                if bindings
+                    .get(place)
+                    .is_some_and(|binding| !binding.is_checked_by(wish))
+                {
+                    bindings.remove(place);
+                }
+                continue;
+            }
+            let lifetime = u64::from(contact.expires_s.min(limits::REGISTRATION_S_MAX)) * 1_000;
+            let remote = contact.listens_at.unwrap_or(wish.flow.remote);
+            let binding = Binding {
+                contact: contact.contact.clone(),
+                flow: FlowRef {
+                    remote,
+                    ..wish.flow.clone()
+                },
+                call_id: wish.call_id.clone(),
+                cseq: wish.cseq,
+                expires_at: now.plus(lifetime),
+                q: contact.q,
+                instance: contact.instance.clone(),
+                seen_at: now,
+                is_silent: false,
+                server: contact.server.clone(),
+                token: contact.token,
+                user_agent: contact.user_agent_after(bindings.get(place), &wish.call_id),
+            };
+            match bindings.get_mut(place) {
+                Some(known) => *known = binding,
+                None => bindings.push(binding),
+            }
+        }
+        let mut displaced = None;
+        while bindings.len() > limits::BINDINGS_PER_EXTENSION {
+            let place = first_to_leave(&bindings, wish).ok_or(RegisterRejection::TooMany)?;
+            let gone = bindings.remove(place);
+            displaced.get_or_insert(gone.contact);
+        }
+        Ok(RegisterResult {
+            row: Self {
+                tenant: self.tenant.clone(),
+                extension: self.extension.clone(),
+                bindings,
+                is_crowded: is_crowded || displaced.is_some(),
+            },
+            displaced: displaced.filter(|_| !is_crowded),
+        })
+    }
+
+    /// The bindings without their User-Agents, so that the reply keeps its positional encoding.
+    pub fn reply_bindings(&self) -> Vec<Binding> {
+        let mut bindings = self.bindings.clone();
+        for binding in &mut bindings {
+            binding.user_agent = None;
+        }
+        bindings
+    }
+
+    /// When the next binding ends.
+    pub fn next_expiry(&self) -> Option<TimeMs> {
+        self.bindings.iter().map(|binding| binding.expires_at).min()
+    }
+}
+
+/// Which contact leaves for those of this REGISTER; `None` if all are its own.
+fn first_to_leave(bindings: &[Binding], wish: &Register) -> Option<usize> {
+    let host = |binding: &Binding| binding.flow.remote.ip();
+    let others = bindings
+        .iter()
+        .enumerate()
+        .filter(|(_, binding)| binding.call_id != wish.call_id || binding.cseq != wish.cseq);
+    let first = others.min_by_key(|(_, binding)| {
+        let neighbours = bindings.iter().filter(|other| host(other) == host(binding));
+        (
+            !binding.is_silent,
+            std::cmp::Reverse(neighbours.count()),
+            binding.seen_at,
+        )
+    });
+    first.map(|(place, _)| place)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::call::Transport;
+    use crate::ids::NodeId;
+
+    fn wish(cseq: u32, contacts: &[(&str, u32)]) -> Register {
+        Register {
+            tenant: TenantId::from("t"),
+            extension: Extension::from("1001"),
+            flow: FlowRef {
+                transport: Transport::Udp,
+                local: ([127, 0, 0, 1], 5060).into(),
+                remote: ([127, 0, 0, 9], 5062).into(),
+                connection: None,
+                node: NodeId(1),
+                path: Vec::new(),
+            },
+            call_id: String::from("c1"),
+            cseq,
+            contacts: contacts
+                .iter()
+                .map(|(contact, expires_s)| ContactRequest {
+                    contact: (*contact).to_owned(),
+                    expires_s: *expires_s,
+                    q: 1000,
+                    ..ContactRequest::default()
+                })
+                .collect(),
+            remove_all: false,
+        }
+    }
+
+    fn empty() -> RegistrationRow {
+        RegistrationRow {
+            tenant: TenantId::from("t"),
+            extension: Extension::from("1001"),
+            bindings: Vec::new(),
+            is_crowded: false,
+        }
+    }
+
+    /// Carries out a REGISTER, and returns the contact that is reported as displaced.
+    fn register(
+        row: &mut RegistrationRow,
+        wish: &Register,
+        now: TimeMs,
+    ) -> Result<Option<String>, RegisterRejection> {
+        let done = row.with_register(wish, now)?;
+        *row = done.row;
+        Ok(done.displaced)
+    }
+
+    #[test]
+    fn several_contacts_refresh_and_leave_on_their_own() {
+        let mut row = empty();
+        assert_eq!(
+            register(
+                &mut row,
+                &wish(1, &[("sip:a@h", 60), ("sip:b@h", 120)]),
+                TimeMs(0)
+            ),
+            Ok(None)
+        );
+        assert_eq!(row.bindings.len(), 2);
+        assert_eq!(row.next_expiry(), Some(TimeMs(60_000)));
+        assert_eq!(
+            register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)),
+            Ok(None)
+        );
+        assert_eq!(row.bindings.len(), 1);
+        assert_eq!(register(&mut row, &wish(3, &[]), TimeMs(200_000)), Ok(None));
+        assert!(row.bindings.is_empty(), "what has ended is not listed");
+    }
+
+    #[test]
+    fn a_check_of_a_second_server_removes_no_contact() {
+        let mut row = empty();
+        let registered = wish(1, &[("sip:a@h", 60)]);
+        assert_eq!(register(&mut row, &registered, TimeMs(0)), Ok(None));
+        let mut look = wish(1, &[("sip:a@h", 0)]);
+        look.call_id = String::from("c2");
+        look.flow.local = ([127, 0, 0, 2], 5060).into();
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        assert_eq!(row.bindings.len(), 1, "another server, another Call-ID");
+        look.flow.local = registered.flow.local;
+        look.contacts[0].is_check = true;
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        assert_eq!(row.bindings.len(), 1, "the phone says that it only looks");
+        look.contacts[0].is_check = false;
+        assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
+        assert!(row.bindings.is_empty(), "it leaves where it registered");
+        assert_eq!(register(&mut row, &registered, TimeMs(2)), Ok(None));
+        let mut moved = wish(2, &[("sip:a@h", 0)]);
+        moved.flow.local = ([127, 0, 0, 2], 5060).into();
+        assert_eq!(register(&mut row, &moved, TimeMs(3)), Ok(None));
+        assert!(row.bindings.is_empty(), "it goes on with its registration");
+    }
+
+    #[test]
+    fn only_a_refresh_inherits_the_user_agent() {
+        let mut row = empty();
+        for (call_id, sent, stored) in [
+            ("c1", Some("v1"), Some("v1")),
+            ("c1", None, Some("v1")),
+            ("c1", Some("v2"), Some("v2")),
+            ("c2", None, None),
+        ] {
+            let mut request = wish(1, &[("sip:a@h", 60)]);
+            request.call_id = String::from(call_id);
+            request.contacts[0].user_agent = sent.map(String::from);
+            assert_eq!(register(&mut row, &request, TimeMs(0)), Ok(None));
+            assert_eq!(row.bindings[0].user_agent.as_deref(), stored);
+        }
+    }
+
+    #[test]
+    fn an_older_request_changes_nothing() {
+        let mut row = empty();
+        assert_eq!(
+            register(&mut row, &wish(5, &[("sip:a@h", 60)]), TimeMs(0)),
+            Ok(None)
+        );
+        let late = register(
+            &mut row,
+            &wish(4, &[("sip:b@h", 60), ("sip:a@h", 0)]),
+            TimeMs(1),
+        );
+        assert_eq!(late, Err(RegisterRejection::OutOfOrder));
+        assert_eq!(row.bindings.len(), 1);
+    }
+
+    #[test]
+    fn a_register_with_one_contact_too_many_changes_nothing() {
+        let mut row = empty();
+        let contacts: Vec<String> = (0..11).map(|n| format!("sip:{n}@h")).collect();
+        let list: Vec<(&str, u32)> = contacts.iter().map(|text| (text.as_str(), 60)).collect();
+        assert_eq!(
+            register(&mut row, &wish(1, &list), TimeMs(0)),
+            Err(RegisterRejection::TooMany)
+        );
+        assert!(row.bindings.is_empty());
+    }
+
+    /// A REGISTER with one contact, at a port of 127.0.0.`host`.
+    fn from(host: u8, port: u16) -> Register {
+        let contact = format!("sip:1001@127.0.0.{host}:{port}");
+        let mut wish = wish(1, &[(&contact, 3_600)]);
+        wish.call_id = contact;
+        wish.flow.remote = ([127, 0, 0, host], port).into();
+        wish
+    }
+
+    fn has(row: &RegistrationRow, wish: &Register) -> bool {
+        let mut bindings = row.bindings.iter();
+        bindings.any(|binding| binding.call_id == wish.call_id)
+    }
+
+    #[test]
+    fn program_that_restarts_at_other_ports_displaces_only_itself() {
+        let mut row = empty();
+        let desk = from(9, 5060);
+        assert_eq!(register(&mut row, &desk, TimeMs(0)), Ok(None));
+        let mut told = 0;
+        for start in 1..=40 {
+            let soft = from(8, 20_000 + start);
+            let done = register(&mut row, &soft, TimeMs(u64::from(start)));
+            told += usize::from(done.expect("never locked out").is_some());
+            assert!(has(&row, &soft) && has(&row, &desk), "start {start}");
+        }
+        assert_eq!(row.bindings.len(), limits::BINDINGS_PER_EXTENSION);
+        assert_eq!(told, 1, "one event for the whole row of starts");
+    }
+
+    #[test]
+    fn contact_that_does_not_answer_leaves_first() {
+        let mut row = empty();
+        for host in 1..=10 {
+            register(&mut row, &from(host, 5060), TimeMs(u64::from(host))).expect("there is room");
+        }
+        row.bindings[6].is_silent = true;
+        register(&mut row, &from(11, 5060), TimeMs(20)).expect("taken");
+        assert!(!has(&row, &from(7, 5060)), "the silent one");
+        register(&mut row, &from(12, 5060), TimeMs(21)).expect("taken");
+        assert!(!has(&row, &from(1, 5060)), "then the oldest");
+    }
+}

@@ -1,0 +1,169 @@
+//! A conference: its audio and call state.
+
+use std::collections::BTreeSet;
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Conference, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, Cause, ConfirmationTone, LegRow};
+use crate::call_state::CallState;
+use crate::ids::LegId;
+use crate::limits;
+
+impl Cause {
+    /// The party that was asked about a transfer talks with both others now (Q.850: normal,
+    /// unspecified).
+    pub const JOINED: Self = Self {
+        status: 200,
+        q850: 31,
+    };
+}
+
+impl StageView for Conference {
+    fn state(&self, call: &CallRow) -> CallState {
+        match (call.is_multiparty(), call.is_held()) {
+            (true, _) => CallState::Conference,
+            (false, true) => CallState::Held,
+            (false, false) => CallState::Bridged,
+        }
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
+        if leg.held || !self.parties.contains(&leg.id) {
+            return Audio::Silence;
+        }
+        if let Some(room) = &self.moderation {
+            if let Some(prompt) = room.seats.get(&leg.id).and_then(|seat| seat.prompt) {
+                return Audio::Say(room.language, prompt);
+            }
+            if room.is_waiting {
+                return call.hold_music.map_or(Audio::Silence, Audio::Music);
+            }
+        }
+        let seen = observed.legs.get(&leg.id);
+        if seen.is_some_and(|seen| seen.noticed < self.notices) {
+            let tone = if self.last_has_gone {
+                ConfirmationTone::Refused
+            } else {
+                ConfirmationTone::Done
+            };
+            return Audio::Notice(tone, self.notices);
+        }
+        let mut others = self.others(call, leg.id);
+        // A bridge cannot be muted in one direction.
+        if let Some(room) = self.moderation.as_ref().filter(|_| !others.is_empty()) {
+            others.retain(|other| room.is_audible(*other));
+            return Audio::Mix(others);
+        }
+        match others.first() {
+            None => call.hold_music.map_or(Audio::Silence, Audio::Music),
+            // Two are connected as in any call, which costs less.
+            Some(other) if self.parties.len() == 2 => Audio::Bridge(*other),
+            Some(_) => Audio::Mix(others),
+        }
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
+        let is_live = |leg: &LegId| call.leg(*leg).is_some_and(LegRow::is_live);
+        let is_first_here = call
+            .caller()
+            .is_some_and(|first| self.parties.contains(&first.id));
+        let fewest = if self.room.is_some() { 1 } else { 2 };
+        let are_here = self.parties.iter().all(is_live) && self.parties.len() >= fewest;
+        (!(are_here && is_first_here)).then_some("parties")
+    }
+}
+
+impl Conference {
+    /// The parties that this one hears.
+    pub fn others(&self, call: &CallRow, leg: LegId) -> BTreeSet<LegId> {
+        let others = self.parties.iter().filter(|one| **one != leg);
+        let is_heard = |one: &&LegId| {
+            let row = call.leg(**one);
+            row.is_some_and(|row| row.is_live() && !row.held)
+        };
+        others.filter(is_heard).copied().collect()
+    }
+}
+
+impl CallRow {
+    /// The parties of a talk of several.
+    pub fn conference(&self) -> Option<&Conference> {
+        match &self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
+    pub fn conference_mut(&mut self) -> Option<&mut Conference> {
+        match &mut self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
+    /// True for a talk of more than two, and in a conference room.
+    pub fn is_multiparty(&self) -> bool {
+        let conference = self.conference();
+        conference.is_some_and(|one| one.room.is_some() || one.parties.len() > 2)
+    }
+
+    /// The name of the conference room in which the parties of this call are.
+    pub fn room(&self) -> Option<&str> {
+        self.conference()?.room.as_deref()
+    }
+
+    /// The parties that have come to the conference room or gone, as far as the others hear a tone for
+    /// it.
+    pub fn join_leave_tones(&self) -> u32 {
+        self.conference().map_or(0, |one| one.notices)
+    }
+
+    /// Lets others join the two who talk. `None` if nobody talks, if no other party has room, and while
+    /// an agent still hears the announcement about the caller.
+    pub fn open_up(&mut self) -> Option<&mut Conference> {
+        let are_up = self.connected_legs().all(|leg| leg.answered_at.is_some());
+        let is_free = self.whisper_leg().is_none() && self.emergency.is_none();
+        let parties: Vec<LegId> = self.connected_legs().map(|leg| leg.id).collect();
+        let has_room = (1..limits::CONFERENCE_PARTIES).contains(&parties.len());
+        if !(are_up && is_free && has_room) {
+            return None;
+        }
+        if self.conference().is_none() {
+            self.stage = Stage::Conference(Conference {
+                parties,
+                ..Conference::default()
+            });
+        }
+        match &mut self.stage {
+            Stage::Conference(conference) => Some(conference),
+            _ => None,
+        }
+    }
+
+    /// A party of the talk goes on at another phone.
+    pub fn replace_party_leg(&mut self, old: LegId, new: LegId) {
+        if self.is_first(old) {
+            self.move_leg_first(new);
+        } else if self.conference().is_none() {
+            self.stage = Stage::bridged(new);
+        }
+        if let Stage::Conference(conference) = &mut self.stage {
+            let own = conference.parties.iter_mut().filter(|one| **one == old);
+            own.for_each(|one| *one = new);
+        }
+        if let Some(room) = self.moderation_mut()
+            && let Some(seat) = room.seats.remove(&old)
+        {
+            room.seats.insert(new, seat);
+        }
+    }
+
+    pub fn is_first(&self, leg: LegId) -> bool {
+        self.caller().is_some_and(|first| first.id == leg)
+    }
+}

@@ -1,0 +1,41 @@
+//! A click-to-dial call that rings its originator: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Originating, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow};
+use crate::call_state::CallState;
+use crate::command::Dial;
+use crate::time::TimeMs;
+
+impl Stage {
+    /// The phones of the extension that is to call ring, until then at most.
+    pub fn originating(until: TimeMs, wish: &Dial) -> Self {
+        Self::Originating(Originating {
+            until,
+            auto_answer: wish.auto_answer,
+            called: wish.called,
+            plays: wish.plays,
+            says: wish.says.clone(),
+            report: None,
+        })
+    }
+}
+
+impl StageView for Originating {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Dialling
+    }
+
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+
+    fn missing_party(&self, _call: &CallRow) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,80 @@
+//! A parked call: its audio and call state.
+
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Parked, Stage};
+use crate::call::stages::StageView;
+use crate::call::{CallRow, LegRow, ObservedLegState};
+use crate::call_state::CallState;
+use crate::ids::LegId;
+use crate::ivr::feature_code_result::FeatureCodeReport;
+use crate::time::TimeMs;
+
+impl Stage {
+    /// A party waits at a parking place, until then at most.
+    pub fn parked(place: String, until: TimeMs) -> Self {
+        Self::Parked(Parked {
+            place,
+            until,
+            announcement: None,
+        })
+    }
+}
+
+impl StageView for Parked {
+    fn state(&self, _call: &CallRow) -> CallState {
+        CallState::Parked
+    }
+
+    fn audio(&self, call: &CallRow, leg: &LegRow, _observed: &CallObserved) -> Audio {
+        if call.is_caller_leg(leg) {
+            call.hold_audio()
+        } else if let Some(announcement) = self
+            .announcement
+            .filter(|_| call.is_announcing_slot_to(leg.id))
+        {
+            Audio::Report(FeatureCodeReport::parking_slot(
+                announcement.language,
+                &self.place,
+            ))
+        } else {
+            Audio::Silence
+        }
+    }
+
+    fn survives_failover(&self, _call: &CallRow) -> bool {
+        true
+    }
+}
+
+impl CallRow {
+    /// The parking place at which a party of this call waits.
+    pub fn parked_slot(&self) -> Option<&str> {
+        match &self.stage {
+            Stage::Parked(parked) => Some(&parked.place),
+            _ => None,
+        }
+    }
+
+    /// True while this leg hears the slot in which it has parked the caller. A phone that holds hears nothing.
+    pub fn is_announcing_slot_to(&self, leg: LegId) -> bool {
+        matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|one| one.leg == leg))
+            && self.leg(leg).is_some_and(|leg| !leg.held)
+    }
+
+    /// The parking slot that this consultation call reserves.
+    pub fn reserved_slot(&self) -> Option<&str> {
+        match &self.stage {
+            Stage::SlotReserved(reservation) if self.joined.is_none() => Some(&reservation.slot),
+            _ => None,
+        }
+    }
+
+    /// Forgets the phones that rang in vain, so that the row does not grow without bound.
+    pub fn prune_unanswered_legs(&mut self) {
+        let mut is_first = true;
+        self.legs.retain(|leg| {
+            let rang_in_vain = leg.seen == ObservedLegState::Ended && leg.connected_at().is_none();
+            std::mem::take(&mut is_first) || !rang_in_vain
+        });
+    }
+}

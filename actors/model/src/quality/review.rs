@@ -1,0 +1,299 @@
+//! The row of a review, and the commands that change it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use super::scorecard::{CriterionRatings, Grade, Scorecard};
+use crate::ids::{
+    AgentId, CallId, ClientName, InteractionId, QueueName, RecordingId, ReviewId, TenantId,
+};
+use crate::time::TimeMs;
+
+/// The channel of calls.
+pub const VOICE: &str = "voice";
+
+/// What is reviewed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "ReviewContact")]
+pub enum Contact {
+    /// A finished call.
+    Call(CallId),
+    /// A closed conversation.
+    Conversation(InteractionId),
+    /// A training call, which has a recording but no CDR.
+    Training(RecordingId),
+}
+
+impl Contact {
+    /// Its id. All kinds are minted from one sequence.
+    pub fn number(self) -> u64 {
+        match self {
+            Self::Call(id) => id.0,
+            Self::Conversation(id) => id.0,
+            Self::Training(id) => id.0,
+        }
+    }
+}
+
+impl fmt::Display for Contact {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Call(id) => write!(out, "{id}"),
+            Self::Conversation(id) => write!(out, "{id}"),
+            Self::Training(id) => write!(out, "{id}"),
+        }
+    }
+}
+
+/// Why a contact is reviewed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "ReviewOrigin")]
+pub enum Origin {
+    /// A supervisor added it.
+    Manual,
+    /// This sampling rule drew it.
+    Sampling(String),
+    /// This keyword rule matched its transcript.
+    Keyword(String),
+    /// It is a run of this training scenario.
+    Training(String),
+    /// Several reviewers are to score it independently.
+    Calibration,
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Manual => out.write_str("manual"),
+            Self::Sampling(name) => write!(out, "sampling:{name}"),
+            Self::Keyword(name) => write!(out, "keyword:{name}"),
+            Self::Training(name) => write!(out, "training:{name}"),
+            Self::Calibration => out.write_str("calibration"),
+        }
+    }
+}
+
+named_enum! {
+    /// The progress of a review. The names are stored in index keys.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum ReviewState {
+        /// Awaits a reviewer.
+        Pending = "pending",
+        /// Awaits the agent.
+        Scored = "scored",
+        /// The agent has accepted it.
+        Acknowledged = "acknowledged",
+        /// The agent awaits a revision or a reply.
+        Disputed = "disputed",
+        /// Reviewers score it without seeing each other's ratings.
+        Calibrating = "calibrating",
+        /// Their ratings are revealed.
+        Calibrated = "calibrated",
+    }
+}
+
+impl ReviewState {
+    /// True once the review has a score that its agent sees.
+    pub fn is_published(self) -> bool {
+        matches!(self, Self::Scored | Self::Acknowledged | Self::Disputed)
+    }
+
+    /// True for a calibration, which the agent never sees.
+    pub fn is_calibration(self) -> bool {
+        matches!(self, Self::Calibrating | Self::Calibrated)
+    }
+}
+
+/// One agent's part of a contact.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "ReviewedWork")]
+pub struct ReviewedWork {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The contact.
+    pub contact: Contact,
+    /// [`VOICE`] or a digital channel.
+    pub channel: String,
+    /// The agent.
+    pub agent: AgentId,
+    /// The queue for which the agent handled it.
+    pub queue: Option<QueueName>,
+    /// For a training call: the queues whose supervisors may review it.
+    pub trainee_queues: BTreeSet<QueueName>,
+    /// The client for which the agent handled it.
+    pub client: Option<ClientName>,
+    /// The contact also involved another client, or the provider's own queues.
+    pub is_shared: bool,
+    /// The call's recording.
+    pub recording: Option<RecordingId>,
+    /// When the contact began.
+    pub started_at: TimeMs,
+    /// The contact's talk or handle time.
+    pub duration_ms: u64,
+}
+
+/// A completed scorecard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evaluation {
+    /// The reviewer.
+    pub by: String,
+    /// When it was submitted.
+    pub at: TimeMs,
+    /// The ratings.
+    pub answers: CriterionRatings,
+    /// Their result.
+    pub grade: Grade,
+    /// Overall feedback.
+    pub feedback: String,
+}
+
+/// A reviewer's comment, or a keyword marker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReviewComment {
+    /// Unique within the review.
+    pub id: u64,
+    /// The reviewer or keyword rule.
+    pub by: String,
+    /// When it was added.
+    pub at: TimeMs,
+    /// Milliseconds into the recording, or a message's sequence number.
+    pub position: Option<u64>,
+    /// The text.
+    pub text: String,
+}
+
+/// A message between the agent and reviewers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReviewReply {
+    /// The agent or reviewer.
+    pub by: String,
+    /// When it was sent.
+    pub at: TimeMs,
+    /// The state it led to: `Scored` for a reviewer's reply.
+    pub state: ReviewState,
+    /// May be empty in an acknowledgement.
+    pub text: String,
+}
+
+/// A review or calibration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReviewRow {
+    /// Its id.
+    pub id: ReviewId,
+    /// What is reviewed.
+    pub work: ReviewedWork,
+    /// Why.
+    pub origins: BTreeSet<Origin>,
+    /// When it was opened.
+    pub opened_at: TimeMs,
+    /// The scorecard's name.
+    pub scorecard: String,
+    /// The scorecard as it was then.
+    pub form: Scorecard,
+    /// Its progress.
+    pub state: ReviewState,
+    /// The score and its revisions, or one per reviewer in a calibration.
+    pub evaluations: Vec<Evaluation>,
+    /// Oldest first.
+    pub comments: Vec<ReviewComment>,
+    /// The id of the last comment, which may have been deleted.
+    pub last_comment: u64,
+    /// Oldest first.
+    pub replies: Vec<ReviewReply>,
+}
+
+impl ReviewRow {
+    /// The evaluation in force; a calibration has none.
+    pub fn current(&self) -> Option<&Evaluation> {
+        self.evaluations
+            .last()
+            .filter(|_| self.state.is_published())
+    }
+
+    /// Its result.
+    pub fn grade(&self) -> Option<Grade> {
+        self.current().map(|evaluation| evaluation.grade)
+    }
+
+    /// When it was first scored. A revision stays in that reporting period.
+    pub fn scored_at(&self) -> Option<TimeMs> {
+        self.current()
+            .and(self.evaluations.first())
+            .map(|first| first.at)
+    }
+
+    pub fn push_comment(&mut self, by: String, at: TimeMs, position: Option<u64>, text: String) {
+        self.last_comment += 1;
+        self.comments.push(ReviewComment {
+            id: self.last_comment,
+            by,
+            at,
+            position,
+            text,
+        });
+    }
+}
+
+/// Puts a contact up for review. It joins an existing review of the same agent and scorecard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReviewRequest {
+    /// The contact.
+    pub contact: Contact,
+    /// By default its last agent.
+    pub agent: Option<AgentId>,
+    /// By default the client's only scorecard, or else the only shared one.
+    pub scorecard: Option<String>,
+    /// The reason.
+    pub origin: Origin,
+    /// Comments to add, with their positions.
+    pub markers: Vec<(u64, String)>,
+}
+
+/// A command of quality management.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReviewChange {
+    /// Opens a review.
+    Open(ReviewRequest),
+    /// Changes one, as the command's author.
+    Act(ReviewId, ReviewAction),
+}
+
+/// A change of a review.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReviewAction {
+    /// Submits the scorecard.
+    Score {
+        /// The ratings.
+        answers: CriterionRatings,
+        /// Overall feedback.
+        feedback: String,
+        /// It is meant to replace a published score.
+        revises: bool,
+    },
+    /// Adds a comment at a position.
+    Comment(Option<u64>, String),
+    /// Deletes one of the author's comments.
+    DeleteComment(u64),
+    /// The agent accepts the score.
+    Acknowledge(String),
+    /// The agent contests it.
+    Dispute(String),
+    /// A reviewer answers the agent, and upholds the score.
+    Respond(String),
+    /// Ends a calibration.
+    Close,
+    /// Deletes the review and its score.
+    Delete,
+}
+
+/// What the command being applied leaves for review intake.
+#[derive(Debug, Default)]
+pub struct ReviewIntake {
+    /// Contacts that have ended, or have a new outcome or survey score.
+    pub finished: BTreeSet<Contact>,
+    /// Requests by keyword rules and training calls.
+    pub requested: Vec<ReviewRequest>,
+}

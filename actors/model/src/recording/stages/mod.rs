@@ -1,0 +1,3 @@
+//! Call recording: the audio and call state of each stage. The engine has their reactions to events.
+
+pub mod replaying;

@@ -1,0 +1,44 @@
+//! Playback of a recording: its audio and call state.
+
+use crate::call::CallRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{RecordingPlayback, Stage};
+use crate::call::stages::playback::PlaybackAudio;
+use crate::ids::RecordingId;
+use crate::ivr::speech::DtmfDigit;
+use crate::limits;
+use crate::time::TimeMs;
+
+/// Where a key leads; `None` if it leads nowhere.
+pub fn skipped(key: DtmfDigit, at_ms: u64) -> Option<u64> {
+    match key.as_char() {
+        '4' => Some(at_ms.saturating_sub(limits::RECORDING_SKIP_MS)),
+        '6' => Some(at_ms.saturating_add(limits::RECORDING_SKIP_MS)),
+        _ => None,
+    }
+}
+
+impl Stage {
+    /// A recording is played from its beginning.
+    pub fn replaying(recording: RecordingId, now: TimeMs) -> Self {
+        Self::Replaying(RecordingPlayback {
+            recording,
+            from_ms: 0,
+            since: now,
+            skips: 0,
+        })
+    }
+}
+
+impl PlaybackAudio for RecordingPlayback {
+    fn playback_audio(&self, _call: &CallRow, _observed: &CallObserved) -> Audio {
+        Audio::Replay(self.recording, self.from_ms, self.skips)
+    }
+}
+
+impl CallRow {
+    /// True if this key skips in the recording that the caller hears.
+    pub fn is_seek_digit(&self, key: DtmfDigit) -> bool {
+        matches!(self.stage, Stage::Replaying(_)) && skipped(key, 0).is_some()
+    }
+}

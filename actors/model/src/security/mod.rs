@@ -1,0 +1,10 @@
+//! Security: access tokens, users, bans, guest callers and toll-fraud limits.
+
+pub mod access;
+pub mod ban;
+mod calls;
+pub mod extension_route;
+pub mod spending;
+pub mod tenure;
+pub mod usage;
+pub mod user;

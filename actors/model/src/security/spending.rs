@@ -1,0 +1,461 @@
+//! Calls outside as limits count them: for an extension, a client company and a trunk.
+//!
+//! A leg over a trunk has a bill if somebody who pays for it has such limits. The bill reserves the first
+//! minute before the call is sent, and each further one before it begins. Nothing is reserved beyond a
+//! limit, so that calls which are under way together cannot exceed it.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::call::reconcile::Audio;
+use crate::call::{CallRow, Cause, LegRow};
+use crate::ids::{CallId, ClientName, Extension, LegId, TenantId, TrunkName};
+use crate::limits;
+use crate::site::Periods;
+use crate::time::TimeMs;
+
+/// Milliseconds of a minute.
+pub const MINUTE_MS: u64 = 60_000;
+
+/// Minutes of an hour: calls are counted by the minute in which they began.
+const HOUR_MIN: u64 = 60;
+
+/// An extension, client company or trunk whose limits hold for a call outside.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Payer {
+    /// The extension that has dialled, forwarded the call or passed it on.
+    Extension(Extension),
+    /// The client company for which the call is made.
+    Client(ClientName),
+    /// The trunk it goes over.
+    Trunk(TrunkName),
+}
+
+impl fmt::Display for Payer {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Extension(name) => write!(out, "extension:{name}"),
+            Self::Client(name) => write!(out, "client:{name}"),
+            Self::Trunk(name) => write!(out, "trunk:{name}"),
+        }
+    }
+}
+
+/// Why a text names nobody who pays for calls.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid value `{0}`: use extension:NUMBER, client:NAME or trunk:NAME")]
+pub struct ParsePayerError(pub String);
+
+impl FromStr for Payer {
+    type Err = ParsePayerError;
+
+    /// Reads what is printed; a name alone is an extension.
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.split_once(':') {
+            None => Ok(Self::Extension(text.into())),
+            Some(("extension", name)) => Ok(Self::Extension(name.into())),
+            Some(("client", name)) => Ok(Self::Client(name.into())),
+            Some(("trunk", name)) => Ok(Self::Trunk(name.into())),
+            Some(_) => Err(ParsePayerError(text.to_owned())),
+        }
+    }
+}
+
+named_enum! {
+    /// The limits that can refuse a call outside, or end one. Each is named after its site key.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Limit {
+        /// Calls at once.
+        Calls = "calls_out",
+        /// Calls that began within the hour.
+        CallsPerHour = "calls_per_hour",
+        /// Minutes of the day.
+        MinutesPerDay = "minutes_per_day",
+        /// Minutes of the month.
+        MinutesPerMonth = "minutes_per_month",
+        /// Money of the day.
+        CostPerDay = "cost_per_day",
+        /// Money of the month.
+        CostPerMonth = "cost_per_month",
+        /// The number is closed.
+        Numbers = "countries",
+        /// No call outside may begin at this time.
+        Hours = "hours_out",
+        /// Money is limited, and nobody knows what the call costs.
+        Price = "rate",
+    }
+}
+
+impl Limit {
+    /// The limits that have a number, in the order in which they are shown.
+    pub const COUNTED: [Self; 6] = [
+        Self::Calls,
+        Self::CallsPerHour,
+        Self::MinutesPerDay,
+        Self::MinutesPerMonth,
+        Self::CostPerDay,
+        Self::CostPerMonth,
+    ];
+
+    /// The trouble, as people read it behind the name of the one who pays.
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Calls => "has as many calls outside at once as it may",
+            Self::CallsPerHour => "has begun as many calls outside within an hour as it may",
+            Self::MinutesPerDay => "has no minute left today",
+            Self::MinutesPerMonth => "has no minute left this month",
+            Self::CostPerDay => "has no money left today",
+            Self::CostPerMonth => "has no money left this month",
+            Self::Numbers => {
+                "may not call this number: it is abroad, at a premium, or closed by the site"
+            }
+            Self::Hours => "may not call outside at this time",
+            Self::Price => "has limited money, and no [[rate]] says what this number costs",
+        }
+    }
+
+    /// True for a limit that a person meets by dialling a wrong number: it is an alarm only if that happens
+    /// again and again.
+    pub fn is_likely_misdial(self) -> bool {
+        matches!(self, Self::Numbers | Self::Hours | Self::Price)
+    }
+
+    /// The cause with which the call is refused.
+    pub fn cause(self) -> Cause {
+        match self {
+            Self::Numbers => Cause::NUMBER_CLOSED,
+            Self::Hours => Cause::HOURS_CLOSED,
+            Self::Calls
+            | Self::CallsPerHour
+            | Self::MinutesPerDay
+            | Self::MinutesPerMonth
+            | Self::CostPerDay
+            | Self::CostPerMonth
+            | Self::Price => Cause::LIMIT,
+        }
+    }
+}
+
+impl Cause {
+    /// Nothing is left of what the extension, client company or trunk may spend on calls (Q.850: requested
+    /// facility not subscribed).
+    pub const LIMIT: Self = Self {
+        status: 403,
+        q850: 50,
+    };
+    /// The number is closed for the caller (Q.850: outgoing calls barred).
+    pub const NUMBER_CLOSED: Self = Self {
+        status: 403,
+        q850: 52,
+    };
+    /// The caller may not call outside at this time (Q.850: bearer capability not presently available).
+    pub const HOURS_CLOSED: Self = Self {
+        status: 403,
+        q850: 58,
+    };
+    /// A talk ends because no further minute may begin.
+    pub const SPENT: Self = Self {
+        status: 200,
+        q850: 50,
+    };
+}
+
+/// Minutes and money of a day or month.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spent {
+    /// The day or month, as [`Periods`] numbers them.
+    pub period: u32,
+    /// Minutes, reserved ones included.
+    pub minutes: u64,
+    /// Their price, in millionths of the tenant's currency.
+    pub cost: u64,
+}
+
+impl Spent {
+    /// As much as was spent in this period.
+    pub fn in_period(self, period: u32) -> Self {
+        if self.period == period {
+            self
+        } else {
+            Self {
+                period,
+                ..Self::default()
+            }
+        }
+    }
+
+    fn add(&mut self, period: u32, minutes: u64, price: u64) {
+        *self = self.in_period(period);
+        self.minutes = self.minutes.saturating_add(minutes);
+        self.cost = self.cost.saturating_add(price.saturating_mul(minutes));
+    }
+
+    /// Takes back what was added in `period`, unless another one has begun since.
+    fn take_back(&mut self, period: u32, minutes: u64, price: u64) {
+        if self.period == period {
+            self.minutes = self.minutes.saturating_sub(minutes);
+            self.cost = self.cost.saturating_sub(price.saturating_mul(minutes));
+        }
+    }
+}
+
+/// A call that a limit has refused or ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LimitHit {
+    /// When.
+    pub at: TimeMs,
+    /// The call.
+    pub call: CallId,
+    /// The number outside.
+    pub to: String,
+    /// The limit.
+    pub limit: Limit,
+    /// True if the talk had begun, and had to end.
+    pub has_ended: bool,
+}
+
+/// Calls, minutes and money that an extension, a client company or a trunk has spent on calls outside.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpendingRow {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The one who pays.
+    pub payer: Payer,
+    /// Calls now.
+    pub calls: u32,
+    /// Calls begun lately: how many in which minute since 1970, oldest first.
+    pub begun: Vec<(u64, u32)>,
+    /// The last day with a call.
+    pub day: Spent,
+    /// The last month with one.
+    pub month: Spent,
+    /// The last calls that a limit has refused or ended, at most [`limits::LIMIT_HITS`], oldest first.
+    pub hits: Vec<LimitHit>,
+}
+
+impl SpendingRow {
+    /// Nothing spent.
+    pub fn new(tenant: TenantId, payer: Payer) -> Self {
+        Self {
+            tenant,
+            payer,
+            calls: 0,
+            begun: Vec::new(),
+            day: Spent::default(),
+            month: Spent::default(),
+            hits: Vec::new(),
+        }
+    }
+
+    /// Calls that began within the last hour. Those of its first minute count as a whole, so that no hour
+    /// has more than the limit, wherever it begins.
+    pub fn calls_last_hour(&self, now: TimeMs) -> u32 {
+        let minute = now.0 / MINUTE_MS;
+        let recent = self.begun.iter();
+        let recent = recent.filter(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
+        recent.map(|(_, count)| *count).sum()
+    }
+
+    /// A call begins.
+    pub fn count_call(&mut self, now: TimeMs) {
+        let minute = now.0 / MINUTE_MS;
+        self.calls = self.calls.saturating_add(1);
+        self.begun
+            .retain(|(at, _)| at.saturating_add(HOUR_MIN) >= minute);
+        match self.begun.last_mut() {
+            Some((at, count)) if *at == minute => *count = count.saturating_add(1),
+            _ => self.begun.push((minute, 1)),
+        }
+    }
+
+    /// The call that began then goes another way, and is counted there.
+    pub fn uncount_call(&mut self, at: TimeMs) {
+        let minute = at.0 / MINUTE_MS;
+        let own = self.begun.iter_mut().find(|(begun, _)| *begun == minute);
+        if let Some((_, count)) = own {
+            *count = count.saturating_sub(1);
+        }
+    }
+
+    /// Minutes begin, or are reserved.
+    pub fn spend(&mut self, at: Periods, minutes: u64, price: u64) {
+        self.day.add(at.day, minutes, price);
+        self.month.add(at.month, minutes, price);
+    }
+
+    /// Minutes that were reserved then were not needed.
+    pub fn refund(&mut self, at: Periods, minutes: u64, price: u64) {
+        self.day.take_back(at.day, minutes, price);
+        self.month.take_back(at.month, minutes, price);
+    }
+
+    /// Notes a call that a limit has refused or ended.
+    pub fn record_hit(&mut self, hit: LimitHit) {
+        if self.hits.len() >= limits::LIMIT_HITS {
+            self.hits.remove(0);
+        }
+        self.hits.push(hit);
+    }
+
+    /// The calls that an alarm is about: those that limits have refused or ended within the last hour. None
+    /// if they look like wrong numbers.
+    pub fn alarming_hits(&self, now: TimeMs) -> Vec<&LimitHit> {
+        let recent = self.hits.iter();
+        let recent = recent.filter(|hit| now.since(hit.at) < limits::USAGE_WINDOW_MS);
+        let recent: Vec<&LimitHit> = recent.collect();
+        let few = u32::try_from(recent.len()).unwrap_or(u32::MAX) < limits::UNUSUAL_REFUSED;
+        if few && recent.iter().all(|hit| hit.limit.is_likely_misdial()) {
+            return Vec::new();
+        }
+        recent
+    }
+}
+
+/// The cost of a leg over a trunk for those who pay for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BillRow {
+    /// The leg.
+    pub leg: LegId,
+    /// The call in which it began.
+    pub call: CallId,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// Those who pay, as far as they have limits.
+    pub payers: Vec<Payer>,
+    /// The number outside.
+    pub to: String,
+    /// The price of a minute, in millionths of the tenant's currency.
+    pub price: u64,
+    /// When it began.
+    pub begun_at: TimeMs,
+    /// From when on the minutes run: the answer.
+    pub since: Option<TimeMs>,
+    /// Minutes reserved so far.
+    pub minutes: u64,
+    /// When the last of them was.
+    pub reserved_at: TimeMs,
+    /// No further minute follows.
+    pub is_last: bool,
+}
+
+impl BillRow {
+    /// The keys of those who pay.
+    pub fn payer_keys(&self) -> impl Iterator<Item = (TenantId, Payer)> {
+        let payers = self.payers.iter().cloned();
+        payers.map(move |payer| (self.tenant.clone(), payer))
+    }
+
+    /// When the reserved minutes are over; `None` before the answer.
+    pub fn paid_until(&self) -> Option<TimeMs> {
+        let minutes = self.minutes.saturating_mul(MINUTE_MS);
+        self.since.map(|since| since.plus(minutes))
+    }
+
+    /// The minutes that have begun by then.
+    pub fn minutes_by(&self, at: TimeMs) -> u64 {
+        let talked = self.since.map(|since| at.since(since));
+        talked.map_or(0, |ms| ms.div_ceil(MINUTE_MS).max(1))
+    }
+}
+
+impl CallRow {
+    /// True while those who would hear `own` hear a tone instead: their talk gets no further minute.
+    pub(crate) fn plays_last_minute_tone(&self, own: &Audio) -> bool {
+        let talks = matches!(own, Audio::Bridge(_) | Audio::Mix(_));
+        let last = self.last_minute.and_then(|last| self.leg(last));
+        talks && last.is_some_and(LegRow::is_live)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_read_as_they_are_printed() {
+        for text in ["extension:1001", "client:acme", "trunk:telco"] {
+            let payer: Payer = text.parse().expect(text);
+            assert_eq!(payer.to_string(), text);
+        }
+        assert_eq!("1001".parse(), Ok(Payer::Extension("1001".into())));
+        assert!("queue:main".parse::<Payer>().is_err());
+    }
+
+    #[test]
+    fn phones_are_told_each_reason_for_a_403_apart() {
+        let mut causes = vec![
+            Cause::LIMIT,
+            Cause::NUMBER_CLOSED,
+            Cause::HOURS_CLOSED,
+            Cause::CALLS_OUT,
+            Cause::CROWDED,
+            Cause::QUEUED,
+            Cause::NOT_SECURE,
+            Cause::FORBIDDEN,
+        ];
+        let count = causes.len();
+        causes.sort_by_key(|cause| cause.q850);
+        causes.dedup();
+        assert_eq!(causes.len(), count, "{causes:?}");
+    }
+
+    #[test]
+    fn no_hour_has_more_calls_than_its_limit() {
+        let mut row = SpendingRow::new("t".into(), Payer::Trunk("telco".into()));
+        let mut begun = Vec::new();
+        for s in 0..20_000_u64 {
+            let now = TimeMs(1_790_000_000_000 + s * 1_000);
+            if row.calls_last_hour(now) < 7 {
+                row.count_call(now);
+                begun.push(now);
+            }
+        }
+        for window in begun.windows(8) {
+            assert!(window[7].since(window[0]) >= 3_600_000, "{window:?}");
+        }
+        assert!(begun.len() >= 35, "{}", begun.len());
+        assert!(row.begun.len() <= 61);
+    }
+
+    #[test]
+    fn a_reserved_minute_goes_back_to_its_own_day() {
+        let mut row = SpendingRow::new("t".into(), Payer::Trunk("telco".into()));
+        let at = |day| Periods { day, month: 1 };
+        row.spend(at(1), 1, 30);
+        row.spend(at(2), 1, 30);
+        row.refund(at(1), 1, 30);
+        assert_eq!(
+            (row.day.minutes, row.day.cost),
+            (1, 30),
+            "day 2 keeps its own"
+        );
+        assert_eq!(row.month.minutes, 1);
+    }
+
+    #[test]
+    fn wrong_numbers_are_no_alarm_until_there_are_many() {
+        let mut row = SpendingRow::new("t".into(), Payer::Extension("1001".into()));
+        let hit = |limit| LimitHit {
+            at: TimeMs(1_000),
+            call: CallId(1),
+            to: String::new(),
+            limit,
+            has_ended: false,
+        };
+        for _ in 1..limits::UNUSUAL_REFUSED {
+            row.record_hit(hit(Limit::Numbers));
+            assert!(row.alarming_hits(TimeMs(2_000)).is_empty());
+        }
+        row.record_hit(hit(Limit::Numbers));
+        assert!(!row.alarming_hits(TimeMs(2_000)).is_empty());
+        assert!(
+            row.alarming_hits(TimeMs(1_000 + limits::USAGE_WINDOW_MS))
+                .is_empty()
+        );
+        row.hits = vec![hit(Limit::MinutesPerDay)];
+        assert_eq!(row.alarming_hits(TimeMs(2_000)).len(), 1);
+    }
+}

@@ -1,0 +1,347 @@
+//! Who held a name, and when. History rows refer to agents, queues and clients by name, but a name can be reused or
+//! move to another client. Terms are bounded by ids, which rise with the log even when the date steps back.
+//!
+//! A name without terms has never changed hands, and all its history is its holder's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::cluster::clock::ClockReversal;
+use crate::ids::{ClientName, Extension, QueueName};
+use crate::ports::time::OUTAGE_MS_MAX;
+use crate::statistics::shares::{QueueOwner, QueueOwners};
+use crate::statistics::tally::{StatsCounters, Subject};
+use crate::time::TimeMs;
+
+/// Terms per name, since every site version stores them. Beyond it, the two oldest are merged.
+const TERMS_MAX: usize = 16;
+
+/// The holder or custody of a merged term whose parts differed. It equals no current one.
+pub const MIXED: u64 = u64::MAX;
+
+named_enum! {
+    /// The kinds of names. An object belongs only to objects of earlier kinds.
+    /// Named after its section in the site file.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum NameKind {
+        /// A client.
+        Client = "client",
+        /// A team, which exists while it has members.
+        Team = "team",
+        /// A queue.
+        Queue = "queue",
+        /// A campaign.
+        Campaign = "campaign",
+        /// An agent ID.
+        Agent = "agent",
+        /// An extension number.
+        Extension = "extension",
+    }
+}
+
+impl NameKind {
+    /// The kind of name that a subject of statistics has.
+    pub fn for_subject(subject: &Subject) -> Option<Self> {
+        match subject {
+            Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
+            Subject::Agent(_) | Subject::ChannelAgent(..) => Some(Self::Agent),
+            Subject::Client(_) => Some(Self::Client),
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => None,
+        }
+    }
+}
+
+/// The site change that starts or ends a term.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TermBound {
+    /// The new site version.
+    pub version: u64,
+    /// Ids from this one on were minted after the change.
+    pub first_id: u64,
+    /// Its date.
+    pub at: TimeMs,
+}
+
+/// What an object belongs to: clients, a campaign's queue, an extension's agents.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ownership {
+    /// Each owner's kind, name and [custody](NameTerm::custody).
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub owners: BTreeSet<(NameKind, String, u64)>,
+    /// An agent who works for a client and also for someone else.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_shared: bool,
+}
+
+impl Ownership {
+    /// The names and custodies of the owners of one kind.
+    pub fn of_kind(&self, kind: NameKind) -> impl Iterator<Item = (&str, u64)> {
+        let owners = self.owners.iter().filter(move |owner| owner.0 == kind);
+        owners.map(|(_, name, custody)| (name.as_str(), *custody))
+    }
+
+    /// True if there is an owner of this kind.
+    pub fn has_kind(&self, kind: NameKind) -> bool {
+        self.of_kind(kind).next().is_some()
+    }
+
+    /// True if both have clients, or both have agents, and none in common.
+    pub fn is_foreign_to(&self, other: &Self) -> bool {
+        [NameKind::Client, NameKind::Agent].into_iter().any(|kind| {
+            let mut common = self.owners.intersection(&other.owners);
+            self.has_kind(kind) && other.has_kind(kind) && !common.any(|owner| owner.0 == kind)
+        })
+    }
+}
+
+/// A period in which a name had one holder and the same owners.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NameTerm {
+    /// Its start; zero for the first term.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub from: TermBound,
+    /// Its end, unless it is current.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub until: Option<TermBound>,
+    /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub holder: u64,
+    /// Like `holder`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
+    /// and callbacks belong to it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub custody: u64,
+    /// The object's owners.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub ownership: Ownership,
+    /// The name's cumulative statistics at the start.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub baselines: Vec<(Subject, StatsCounters)>,
+}
+
+impl NameTerm {
+    /// True unless the term had ended when `id` was minted.
+    pub fn outlasts(&self, id: u64) -> bool {
+        self.until.is_none_or(|until| id < until.first_id)
+    }
+
+    /// The cumulative statistics of a subject at the start.
+    pub fn baseline_of(&self, subject: &Subject) -> StatsCounters {
+        let found = self.baselines.iter().find(|(own, _)| own == subject);
+        found.map(|(_, tally)| tally.clone()).unwrap_or_default()
+    }
+
+    /// The dates that its rows may carry, for rows without an id. Dates that occurred twice are included.
+    pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
+        let mut dates = self.from.at
+            ..self
+                .until
+                .map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
+        for step in reversals
+            .iter()
+            .filter(|step| step.first_id >= self.from.first_id)
+        {
+            // A date that was far in the future would otherwise cover the successor's rows until it comes.
+            let is_long = step.by_ms > OUTAGE_MS_MAX;
+            let reached = step
+                .to
+                .plus(if is_long { step.lost_ms } else { step.by_ms })
+                .plus(1);
+            dates = if self.outlasts(step.first_id) {
+                dates.start.min(step.to)..dates.end.max(reached)
+            } else if is_long {
+                dates.start..dates.end.min(reached)
+            } else {
+                dates
+            };
+        }
+        dates
+    }
+}
+
+/// A name that a site change gives to another holder, client or agent.
+#[derive(Clone, Copy, Debug)]
+pub struct NameHandover<'t> {
+    /// Its kind.
+    pub kind: NameKind,
+    /// The name.
+    pub name: &'t str,
+    /// The previous term.
+    pub old: &'t NameTerm,
+    /// The new term.
+    pub new: &'t NameTerm,
+}
+
+impl NameHandover<'_> {
+    /// True if the name now denotes another object; false if the object has moved.
+    pub fn is_reuse(&self) -> bool {
+        self.old.holder != self.new.holder
+    }
+}
+
+/// The terms of every name that was removed or has changed owners.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tenures {
+    names: BTreeMap<NameKind, BTreeMap<String, Vec<NameTerm>>>,
+    /// The queues that were moved or removed. Unlike terms, their periods are never merged: billing depends on them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue_owners: BTreeMap<QueueName, QueueOwners>,
+    /// The id minted when an extension's user was last removed. This ends no term, since the site stays the same.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub vacated: BTreeMap<Extension, u64>,
+}
+
+impl Tenures {
+    /// The first id of an extension's rows for a login issued at `issued`, if it has a predecessor in the same custody:
+    /// a removed user, or an agent. The first holder also gets what is older than the login.
+    pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
+        let (kind, name) = (NameKind::Extension, extension.as_str());
+        let agents = self
+            .terms(kind, name)
+            .iter()
+            .filter(|term| term.ownership.has_kind(NameKind::Agent));
+        let starts = agents
+            .map(|term| term.from.first_id)
+            .filter(|start| *start < issued);
+        starts
+            .chain(self.vacated.get(extension).copied())
+            .filter(|id| self.has_custody_of(kind, name, *id))
+            .map(|id| id.max(issued))
+            .max()
+    }
+
+    /// The latest holder of a client name, as the owner of a queue.
+    pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
+        client.map(|name| {
+            (
+                name.clone(),
+                self.custody_of(NameKind::Client, name.as_str()),
+            )
+        })
+    }
+
+    /// The names of one kind that have terms.
+    pub fn names(&self, kind: NameKind) -> impl Iterator<Item = &str> {
+        self.names
+            .get(&kind)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .map(String::as_str)
+    }
+
+    /// The terms of a name, oldest first.
+    pub fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
+        let terms = self.names.get(&kind).and_then(|names| names.get(name));
+        terms.map_or(&[], Vec::as_slice)
+    }
+
+    /// The term of a row with this id. A row that began while the name was vacant belongs to the next holder.
+    pub fn term_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&NameTerm> {
+        let terms = self.terms(kind, name);
+        terms.iter().find(|term| term.outlasts(id)).or(terms.last())
+    }
+
+    /// The term that includes a site version.
+    pub fn term_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&NameTerm> {
+        self.terms(kind, name).iter().find(|term| {
+            term.from.version <= version && term.until.is_none_or(|until| version < until.version)
+        })
+    }
+
+    /// The latest holder of a name.
+    pub fn holder_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.terms(kind, name).last().map_or(0, |term| term.holder)
+    }
+
+    /// The latest custody of a name.
+    pub fn custody_of(&self, kind: NameKind, name: &str) -> u64 {
+        self.terms(kind, name).last().map_or(0, |term| term.custody)
+    }
+
+    /// True if the name denotes the same object as when `id` was minted.
+    pub fn has_holder_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.term_at(kind, name, id)
+            .is_none_or(|term| term.holder == self.holder_of(kind, name))
+    }
+
+    /// True if the name is in the same custody as when `id` was minted.
+    pub fn has_custody_of(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        self.term_at(kind, name, id)
+            .is_none_or(|term| term.custody == self.custody_of(kind, name))
+    }
+
+    /// True if the current term has the `identity` that the name had in a site version.
+    pub fn resumes(
+        &self,
+        kind: NameKind,
+        name: &str,
+        version: u64,
+        identity: fn(&NameTerm) -> u64,
+    ) -> bool {
+        let current = self
+            .terms(kind, name)
+            .last()
+            .filter(|term| term.until.is_none());
+        self.term_of_version(kind, name, version)
+            .is_none_or(|term| current.map(identity) == Some(identity(term)))
+    }
+
+    /// The handovers made by the latest site version.
+    pub fn name_handovers(&self, version: u64) -> impl Iterator<Item = NameHandover<'_>> {
+        self.names.iter().flat_map(move |(kind, names)| {
+            names.iter().filter_map(move |(name, terms)| {
+                let [old, new] = terms.last_chunk::<2>()?;
+                let is_handover = new.from.version == version && new.custody != old.custody;
+                is_handover.then_some(NameHandover {
+                    kind: *kind,
+                    name,
+                    old,
+                    new,
+                })
+            })
+        })
+    }
+
+    /// Ends a name's current term. If it is the first, it had this `ownership`.
+    pub fn end_term(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: TermBound) {
+        let terms = self.terms_mut(kind, name);
+        if terms.is_empty() {
+            terms.push(NameTerm {
+                ownership,
+                ..NameTerm::default()
+            });
+        }
+        if let Some(last) = terms.last_mut() {
+            last.until.get_or_insert(bound);
+        }
+    }
+
+    pub fn start_term(&mut self, kind: NameKind, name: &str, term: NameTerm) {
+        let terms = self.terms_mut(kind, name);
+        terms.push(term);
+        if terms.len() > TERMS_MAX {
+            let second = terms.remove(1);
+            let common = |one: u64, other: u64| if one == other { one } else { MIXED };
+            if let Some(first) = terms.first_mut() {
+                first.until = second.until;
+                first.holder = common(first.holder, second.holder);
+                first.custody = common(first.custody, second.custody);
+                first.ownership.is_shared |= first.ownership != second.ownership;
+                first
+                    .ownership
+                    .owners
+                    .retain(|owner| second.ownership.owners.contains(owner));
+            }
+        }
+    }
+
+    fn terms_mut(&mut self, kind: NameKind, name: &str) -> &mut Vec<NameTerm> {
+        self.names
+            .entry(kind)
+            .or_default()
+            .entry(name.to_owned())
+            .or_default()
+    }
+}

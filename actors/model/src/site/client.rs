@@ -1,0 +1,287 @@
+//! Client companies: an outsourcer's agents answer for many, each with queues, numbers and figures of
+//! its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
+
+use super::{LimitSpec, RecordRule, Site};
+use crate::ids::{BlobId, ClientName, KindName, QueueName, TrunkName};
+use crate::limits;
+use crate::statistics::tally::Formula;
+
+/// A company for which calls are answered.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientSpec {
+    /// Its name as agents read it when a call rings.
+    pub title: String,
+    /// Played to callers of its queues whose number has no greeting.
+    pub greeting: Option<BlobId>,
+    /// Whether its calls are recorded, where queue or number do not say.
+    pub record: Option<RecordRule>,
+    /// The script that agents see in talks of its queues, where these have none.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub guide: Option<String>,
+    /// The page that agents' screens open with calls of its queues, where these have none.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pop: Option<String>,
+    /// Its queues.
+    pub queues: BTreeSet<QueueName>,
+    /// Its numbers: those that name it, and those that lead to its queues.
+    pub numbers: BTreeSet<String>,
+    /// Limits of the calls outside that are made for it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub limits: LimitSpec,
+    /// The service level that was agreed on.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agreed: SlaSpec,
+    /// The prices that it pays, in the order written.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub prices: Vec<PriceSpec>,
+    /// A minute of an agent costs the house this, in millionths of the tenant's currency.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub agent_minute: Option<u64>,
+    /// Its legal name and postal address lines, for statements.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub address: Vec<String>,
+    /// Its own outcomes, which follow the shared ones.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcomes: Vec<String>,
+    /// The case types that these outcomes open.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub outcome_cases: BTreeMap<String, KindName>,
+    /// The agent scripts that only it may use.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scripts: BTreeSet<String>,
+    /// True if it has FAQ entries.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub has_faq: bool,
+    /// Opt-outs during its calls go to its own DNC list instead of the global one.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub own_dnc: bool,
+    /// CDR retention, if shorter than the tenant's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub records_days: Option<u32>,
+    /// Recording retention, if shorter than the tenant's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub recordings_days: Option<u32>,
+    /// Its quotas.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub quotas: Quotas,
+    /// Its share of each trunk's monthly rental, in millionths of the currency.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub trunk_rental: BTreeMap<TrunkName, u64>,
+}
+
+/// The quotas of a client; `None` is unlimited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quotas {
+    /// Concurrent inbound calls.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub channels_in: Option<u64>,
+    /// Stored audio and attachments, in MB.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub storage_mb: Option<u64>,
+    /// API requests per minute and node.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub api_per_minute: Option<u32>,
+}
+
+impl ClientSpec {
+    /// True if it has its own outcomes, scripts or FAQ.
+    pub fn has_desktop_content(&self) -> bool {
+        !self.outcomes.is_empty() || !self.scripts.is_empty() || self.has_faq
+    }
+
+    /// True if it has its own retention period or a storage quota.
+    pub fn has_storage_rules(&self) -> bool {
+        self.records_days.or(self.recordings_days).is_some() || self.quotas.storage_mb.is_some()
+    }
+}
+
+/// The service level that was agreed on with a client company. Its statements are judged by it; queues have
+/// targets of their own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
+#[serde(default)]
+#[serde(rename = "Agreed")]
+pub struct SlaSpec {
+    /// A caller who is answered within this, ms, is served in time.
+    #[default(limits::SL_TARGET_MS)]
+    pub sl_ms: u64,
+    /// The share of callers to be served in time, in percent; `None` if none was agreed on.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub sl_percent: Option<u64>,
+    /// How the service level is computed.
+    #[serde(skip_serializing_if = "crate::encoding::is_default")]
+    pub sl_formula: Formula,
+}
+
+/// A price that a client company pays.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PriceSpec {
+    /// The unit.
+    pub per: PricedUnit,
+    /// The price of one, in millionths of the tenant's currency.
+    pub amount: u64,
+}
+
+/// A billing unit, or a unit of internal cost.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PricedUnit {
+    /// A call in which somebody talked.
+    Call,
+    /// Each begun minute of such a talk, hold included.
+    Minute,
+    /// Such a call with this outcome.
+    Outcome(String),
+    /// A month, whatever happens in it.
+    Month,
+    /// A minute of an agent: talk, hold and wrap-up of all calls together.
+    AgentMinute,
+    /// A begun minute of a call outside over a trunk.
+    TrunkMinute,
+    /// A started minute of an inbound call to a toll-free number.
+    InboundMinute,
+    /// A month's rental of a trunk.
+    TrunkRental(TrunkName),
+    /// A handled conversation of this channel.
+    Conversation(crate::conversation::Medium),
+    /// A part of an outbound SMS.
+    SmsPart,
+    /// A campaign's call to a carrier, answered or not.
+    Dial,
+    /// A started minute of an answered agentless call.
+    AgentlessMinute,
+    /// A completed survey of a campaign.
+    Survey,
+    /// An hour of agents' work on the client's calls. A charge counts thousandths.
+    AgentHour,
+}
+
+impl PricedUnit {
+    /// Its name in the interface and in the site file, without the name of the outcome.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Call => "call",
+            Self::Minute => "minute",
+            Self::Outcome(_) => "outcome",
+            Self::Month => "month",
+            Self::AgentMinute => "agent_minute",
+            Self::TrunkMinute => "trunk_minute",
+            Self::InboundMinute => "inbound_minute",
+            Self::TrunkRental(_) => "trunk_rental",
+            Self::Conversation(medium) => medium.as_str(),
+            Self::SmsPart => "sms_part",
+            Self::Dial => "dial",
+            Self::AgentlessMinute => "agentless_minute",
+            Self::Survey => "survey",
+            Self::AgentHour => "agent_hour",
+        }
+    }
+
+    /// True for the units of digital channels, which need feature level 2.
+    pub fn is_digital(&self) -> bool {
+        matches!(self, Self::Conversation(_) | Self::SmsPart)
+    }
+
+    /// True for what the house pays, and false for what the client company pays.
+    pub fn is_cost(&self) -> bool {
+        match self {
+            Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => {
+                true
+            }
+            Self::Call
+            | Self::Minute
+            | Self::Outcome(_)
+            | Self::Month
+            | Self::Conversation(_)
+            | Self::SmsPart
+            | Self::Dial
+            | Self::AgentlessMinute
+            | Self::Survey
+            | Self::AgentHour => false,
+        }
+    }
+}
+
+impl Site {
+    fn client_spec(&self, client: Option<&ClientName>) -> Option<&ClientSpec> {
+        self.clients.get(client?)
+    }
+
+    /// The outcomes available for a client's work: the shared ones, then its own.
+    pub fn outcomes_for<'s>(
+        &'s self,
+        client: Option<&ClientName>,
+    ) -> impl Iterator<Item = &'s String> + Clone + use<'s> {
+        let own = self
+            .client_spec(client)
+            .map(|spec| spec.outcomes.as_slice());
+        self.workplace
+            .outcomes
+            .iter()
+            .chain(own.unwrap_or_default())
+    }
+
+    /// The shared outcomes and those of every client.
+    pub fn all_outcomes(&self) -> impl Iterator<Item = &String> + Clone {
+        let owned = self.clients.values().flat_map(|spec| &spec.outcomes);
+        self.workplace.outcomes.iter().chain(owned)
+    }
+
+    /// The case type that an outcome opens.
+    pub fn outcome_case(&self, client: Option<&ClientName>, outcome: &str) -> Option<&KindName> {
+        let own = self
+            .client_spec(client)
+            .and_then(|spec| spec.outcome_cases.get(outcome));
+        own.or_else(|| self.workplace.cases.get(outcome))
+    }
+
+    /// False if the agent script belongs to another client.
+    pub fn can_use_script(&self, client: Option<&ClientName>, script: &str) -> bool {
+        self.clients
+            .iter()
+            .all(|(name, spec)| Some(name) == client || !spec.scripts.contains(script))
+    }
+
+    /// The DNC list that takes the opt-outs of a client's customers; `None` is the global one.
+    pub fn dnc_list<'c>(&self, client: Option<&'c ClientName>) -> Option<&'c ClientName> {
+        client.filter(|_| self.client_spec(client).is_some_and(|spec| spec.own_dnc))
+    }
+
+    /// The CDR retention period of a client.
+    pub fn records_days_of(&self, client: Option<&ClientName>) -> u32 {
+        let own = self.client_spec(client).and_then(|spec| spec.records_days);
+        own.unwrap_or(self.records_days)
+    }
+
+    pub(crate) fn level_2_client_key(&self) -> Option<&'static str> {
+        if !self.tariff.inbound.is_empty() || !self.tariff.rentals.is_empty() {
+            return Some("`cost_per_minute` or `rental_per_month`");
+        }
+        if self.clients.values().any(ClientSpec::has_desktop_content) {
+            return Some("`client` of an outcome, script or FAQ");
+        }
+        self.clients
+            .values()
+            .any(|spec| {
+                spec.own_dnc || spec.has_storage_rules() || spec.quotas != Quotas::default()
+            })
+            .then_some("a client's quota, retention period or `own_dnc`")
+    }
+
+    /// The client company of a queue.
+    pub fn client_of_queue(&self, queue: &QueueName) -> Option<&ClientName> {
+        let mut clients = self.clients.iter();
+        let found = clients.find(|(_, spec)| spec.queues.contains(queue));
+        found.map(|(name, _)| name)
+    }
+
+    /// The client company of a number, as the site writes it.
+    pub fn client_of_number(&self, number: &str) -> Option<&ClientName> {
+        let mut clients = self.clients.iter();
+        let found = clients.find(|(_, spec)| spec.numbers.contains(number));
+        found.map(|(name, _)| name)
+    }
+}

@@ -1,0 +1,156 @@
+//! Outbound routes: which numbers and extensions they match, and how they rewrite the number.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::{RecordRule, Site, WeightedEntry};
+use crate::ids::{Extension, TrunkName};
+use crate::number::E164;
+use crate::pbx::dial_pattern::DialPattern;
+
+/// A shorter number is not complete, even if it begins with a dialling prefix.
+const COMPLETE_DIGITS_MIN: usize = 9;
+
+/// An outbound route. A `[[route]]` with several patterns is stored as one of these per pattern.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RouteSpec {
+    /// Leading digits it matches.
+    pub prefix: String,
+    /// Leading digits removed before dialling.
+    pub strip: usize,
+    /// Trunks used, in order.
+    pub trunks: Vec<WeightedEntry<TrunkName>>,
+    /// The name of its section.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub name: Option<String>,
+    /// What must follow the prefix.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub pattern: Option<DialPattern>,
+    /// Digits prepended after stripping.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub prepend: String,
+    /// The only extensions that use it; empty = unrestricted.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub extensions: BTreeSet<Extension>,
+    /// Its recording policy.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub record: Option<RecordRule>,
+}
+
+impl RouteSpec {
+    /// True if it neither has a pattern nor prepends digits.
+    pub fn is_plain(&self) -> bool {
+        self.pattern.is_none() && self.prepend.is_empty()
+    }
+
+    /// True if its prefix is only the code for an outside line, which any number can follow.
+    pub fn strips_access_code(&self) -> bool {
+        self.is_plain() && self.strip >= self.prefix.chars().count()
+    }
+
+    /// True if it matches a dialled number.
+    pub fn matches(&self, dialled: &str) -> bool {
+        dialled.strip_prefix(&self.prefix).is_some_and(|rest| {
+            self.pattern
+                .as_ref()
+                .is_none_or(|pattern| pattern.matches(rest))
+        })
+    }
+
+    /// True if it carries the calls of this extension, or with `None`, those of the system and of trunks.
+    pub fn permits(&self, by: Option<&Extension>) -> bool {
+        self.extensions.is_empty() || by.is_some_and(|by| self.extensions.contains(by))
+    }
+
+    /// The number sent to the trunk; `None` if it is empty, or a carrier might read it as another one.
+    pub fn rewrite(&self, dialled: &str) -> Option<String> {
+        let number: String = self
+            .prepend
+            .chars()
+            .chain(dialled.chars().skip(self.strip))
+            .collect();
+        (!number.is_empty() && super::is_unambiguous(&number)).then_some(number)
+    }
+
+    /// What it matches, in FreePBX's notation.
+    pub fn label(&self) -> String {
+        match &self.pattern {
+            None => self.prefix.clone(),
+            Some(pattern) if self.prefix.is_empty() => pattern.to_string(),
+            Some(pattern) => format!("{}|{pattern}", self.prefix),
+        }
+    }
+
+    /// The complete number behind the prepended digits. These may be an access code that the far end strips, so
+    /// call barring has to check it too.
+    pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
+        let abroad = &site.numbering.international_prefix;
+        let is_international =
+            self.prepend.starts_with('+') || !abroad.is_empty() && self.prepend.starts_with(abroad);
+        let rest = sent.strip_prefix(&self.prepend)?;
+        (!self.prepend.is_empty() && !is_international && rest.len() >= COMPLETE_DIGITS_MIN)
+            .then_some(rest)
+    }
+}
+
+impl Site {
+    /// The first route that matches a number and permits the extension.
+    pub fn route_for(&self, by: Option<&Extension>, dialled: &str) -> Option<&RouteSpec> {
+        self.routes
+            .iter()
+            .find(|route| route.permits(by) && route.matches(dialled))
+    }
+
+    /// True if a route matches the number, whoever may use it.
+    pub fn has_route(&self, dialled: &str) -> bool {
+        self.routes.iter().any(|route| route.matches(dialled))
+    }
+
+    /// The route whose trunks an emergency call tries first: one that matches, else that of the dialled prefix.
+    pub fn emergency_route(
+        &self,
+        by: Option<&Extension>,
+        dialled: &str,
+        number: &str,
+    ) -> Option<&RouteSpec> {
+        let routes = || self.routes.iter().filter(|route| route.permits(by));
+        let matching = routes().find(|route| route.matches(dialled) || route.matches(number));
+        matching.or_else(|| {
+            routes().find(|route| !route.prefix.is_empty() && dialled.starts_with(&route.prefix))
+        })
+    }
+
+    /// What to dial so that this route sends exactly this number.
+    pub fn dial_string_via(&self, route: &RouteSpec, number: E164) -> Option<String> {
+        let (numbering, complete) = (&self.numbering, number.to_string());
+        let digits = complete.trim_start_matches('+');
+        let national = digits.strip_prefix(&numbering.country).unwrap_or(digits);
+        let mut forms = vec![
+            complete.clone(),
+            format!("{}{national}", numbering.trunk_prefix),
+            format!("{}{digits}", numbering.international_prefix),
+        ];
+        // An open-ended pattern would pass these on as local numbers.
+        if !route.prepend.is_empty()
+            || route
+                .pattern
+                .as_ref()
+                .is_some_and(DialPattern::has_fixed_length)
+        {
+            forms.extend([national, digits].map(str::to_owned));
+        }
+        let stripped: String = route.prefix.chars().take(route.strip).collect();
+        forms
+            .iter()
+            .filter(|form| self.normalize_number(form) == complete)
+            .find_map(|form| {
+                let dialled = format!("{stripped}{}", form.strip_prefix(&route.prepend)?);
+                // An earlier route may match it too.
+                let sent = self
+                    .route_for(route.extensions.first(), &dialled)?
+                    .rewrite(&dialled)?;
+                (self.normalize_number(&sent) == complete).then_some(dialled)
+            })
+    }
+}

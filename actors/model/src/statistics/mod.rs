@@ -1,0 +1,8 @@
+//! Statistics: the counters behind reports, and billing statements.
+
+mod calls;
+pub mod campaign_call;
+pub mod counted;
+pub mod shares;
+pub mod statement;
+pub mod tally;

@@ -1,0 +1,86 @@
+//! Each client's share of the statistics of a queue name that has changed owners.
+//!
+//! A queue's own rows count everything. Under any owner but the first, each fact is also counted in that owner's
+//! [`Subject::QueueShare`], and the first owner has the remainder. The split therefore needs no dates, rewrites no
+//! rows, and adds no writes for a queue that stays with its client.
+
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use super::tally::Subject;
+use crate::ids::ClientName;
+
+/// A client with its custody, which tells apart the holders of a reused client name. `None` is no client.
+pub type QueueOwner = Option<(ClientName, u64)>;
+
+/// The owners of a queue name. A removed queue keeps its last one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueOwners {
+    /// The site version that first moved or removed the queue.
+    pub since_version: u64,
+    /// Each change's first id and new owner. The position of an owner's first period is the number of its share.
+    periods: Vec<(u64, QueueOwner)>,
+}
+
+impl QueueOwners {
+    pub fn new(since_version: u64, first: QueueOwner) -> Self {
+        Self {
+            since_version,
+            periods: vec![(0, first)],
+        }
+    }
+
+    pub fn transfer_to(&mut self, first_id: u64, owner: QueueOwner) {
+        if self.periods.last().is_none_or(|last| last.1 != owner) {
+            self.periods.push((first_id, owner));
+        }
+    }
+
+    /// The number of an owner's share; `None` if it never owned the queue.
+    pub fn share_of(&self, owner: &QueueOwner) -> Option<usize> {
+        self.periods.iter().position(|period| period.1 == *owner)
+    }
+
+    /// The share of the owner when `id` was minted.
+    pub fn share_at(&self, id: u64) -> usize {
+        self.share_during(id..=id, None)
+    }
+
+    /// The share of the latest owner.
+    pub fn current_share(&self) -> usize {
+        self.share_at(u64::MAX)
+    }
+
+    /// The share for a call that spans `ids`: its client's if that owned the queue meanwhile, else the last owner's.
+    pub fn share_during(&self, ids: RangeInclusive<u64>, client: Option<&ClientName>) -> usize {
+        let begun = |id: u64| self.periods.partition_point(|period| period.0 <= id);
+        let span = begun(*ids.start()).saturating_sub(1)..begun(*ids.end());
+        let periods = self.periods.get(span).unwrap_or_default();
+        let own = periods
+            .iter()
+            .find(|period| period.1.as_ref().map(|owner| &owner.0) == client);
+        own.or(periods.last())
+            .and_then(|period| self.share_of(&period.1))
+            .unwrap_or(0)
+    }
+
+    /// The client that has a share.
+    pub fn client_of_share(&self, share: usize) -> Option<&ClientName> {
+        self.periods.get(share)?.1.as_ref().map(|owner| &owner.0)
+    }
+
+    /// The shares that have rows: all but the first.
+    pub fn stored_shares(&self) -> impl Iterator<Item = usize> {
+        let later = self.periods.iter().enumerate().skip(1);
+        later.filter_map(|(at, period)| self.share_of(&period.1).filter(|share| *share == at))
+    }
+}
+
+impl Subject {
+    /// The subject that stores a share of this one.
+    #[must_use]
+    pub fn share_subject(&self, share: usize) -> Self {
+        Self::QueueShare(format!("{share}:{}:{}", self.kind(), self.name()))
+    }
+}

@@ -1,0 +1,3 @@
+//! Training calls: the audio and call state of each stage. The engine has their reactions to events.
+
+mod script;

@@ -1,0 +1,99 @@
+//! Call transcripts. A transcript is deleted with its recording, so retention, legal hold and erasure cover both.
+
+pub mod card;
+pub mod text;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use strowger_types::named_enum;
+
+use crate::encoding::decode_row;
+use crate::ids::RecordingId;
+use crate::ports::{RowsRead, Table};
+
+named_enum! {
+    /// A channel of a recording, in channel order.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Speaker {
+        /// The first channel.
+        Customer = "customer",
+        /// The second: all other parties.
+        Agent = "agent",
+    }
+}
+
+/// What one speaker said between two pauses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Utterance {
+    /// The channel.
+    pub speaker: Speaker,
+    /// Offset in the recording.
+    pub start_ms: u64,
+    /// Offset of its end.
+    pub end_ms: u64,
+    /// The recognised text.
+    pub text: String,
+}
+
+/// The transcript of a recording.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TranscriptRow {
+    /// The recording.
+    pub recording: RecordingId,
+    /// The endpoint in whose queue it waits.
+    pub pending_at: Option<String>,
+    /// Why the last job failed.
+    pub error: Option<String>,
+    /// In order of their start. They survive a later job that fails.
+    pub utterances: Vec<Utterance>,
+    /// The keyword rules that matched.
+    pub keywords: Vec<String>,
+}
+
+impl TranscriptRow {
+    /// Reads the transcript of a recording.
+    pub fn read(rows: &(impl RowsRead + ?Sized), recording: RecordingId) -> Option<Self> {
+        decode_row(&rows.get(Table::Transcript, &recording.0.to_be_bytes())?)
+    }
+
+    /// `pending`, `failed` or `done`.
+    pub fn state(&self) -> &'static str {
+        match (&self.pending_at, &self.error) {
+            (Some(_), _) => "pending",
+            (None, Some(_)) => "failed",
+            (None, None) => "done",
+        }
+    }
+
+    /// Its key in [`Table::TranscriptQueue`], while it is pending.
+    pub fn queue_key(&self) -> Option<Vec<u8>> {
+        let mut key = queue_prefix(self.pending_at.as_ref()?);
+        key.extend(self.recording.0.to_be_bytes());
+        Some(key)
+    }
+}
+
+/// The prefix of an endpoint's keys in [`Table::TranscriptQueue`].
+pub fn queue_prefix(endpoint: &str) -> Vec<u8> {
+    endpoint.bytes().chain([0]).collect()
+}
+
+/// For each keyword rule that matched, its phrases with the offset of their first occurrence, in ms.
+pub type KeywordHits = BTreeMap<String, Vec<(u64, String)>>;
+
+/// A step of a transcription job.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TranscriptChange {
+    /// Queues the recording, or queues it again.
+    Request,
+    /// The result.
+    Done {
+        /// Already masked.
+        utterances: Vec<Utterance>,
+        /// Matched by the proposer, because Unicode tables differ between versions.
+        keywords: KeywordHits,
+    },
+    /// The job is given up for this reason.
+    Failed(String),
+}

@@ -1,0 +1,75 @@
+//! A request to dial out, and the trunks and addresses that a call has tried.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use crate::call::external::ExternalLeg;
+use crate::call::{CallRow, LegRole, LegRow};
+use crate::ids::{AgentId, LegId, TrunkName};
+use crate::limits;
+
+/// An attempt to reach the outside number of Follow Me, a ring group member or an agent.
+pub struct ExternalDial {
+    pub leg: ExternalLeg,
+    pub agent: Option<AgentId>,
+}
+
+impl ExternalDial {
+    /// Another attempt for an external leg, which skips the destinations tried since `first`.
+    pub fn repeating(row: &LegRow, first: Option<LegId>) -> Option<Self> {
+        let leg = ExternalLeg {
+            first,
+            ..row.external.as_deref()?.clone()
+        };
+        let agent = if let LegRole::Agent(agent) = &row.role {
+            Some(agent.clone())
+        } else {
+            None
+        };
+        Some(Self { leg, agent })
+    }
+
+    pub fn mark(mut self, row: &mut LegRow) {
+        self.leg.trunk_role = self
+            .agent
+            .map(|agent| std::mem::replace(&mut row.role, LegRole::Agent(agent)));
+        row.external = Some(Box::new(self.leg));
+    }
+}
+
+impl CallRow {
+    /// The addresses of a leg's host that have not taken the call since this host had its last turn.
+    pub fn addresses_tried(&self, leg: LegId) -> Vec<SocketAddr> {
+        let Some(own) = self.leg(leg) else {
+            return Vec::new();
+        };
+        let to_host = |one: &&LegRow| one.role == own.role && one.target == own.target;
+        let earlier = self.legs.iter().rev().filter(|one| one.id < own.id);
+        let tried = earlier.filter(to_host).map_while(|one| one.other_than);
+        tried.collect()
+    }
+
+    /// The destinations of trunks that have not taken the call since it rings; `None` if it may try no
+    /// further one. Each external number has its own attempts.
+    pub fn ways_tried(
+        &self,
+        external: Option<&ExternalDial>,
+    ) -> Option<BTreeSet<(TrunkName, String)>> {
+        let since = self.ringing_since();
+        let is_attempt = |leg: &&LegRow| match external {
+            Some(dial) => leg.external.is_some() && leg.first_attempt() == dial.leg.first,
+            None => leg.started_at >= since && leg.is_outside_party(),
+        };
+        let attempts = || self.legs.iter().filter(is_attempt);
+        if attempts().count() >= limits::TRUNK_ATTEMPTS {
+            return None;
+        }
+        // A host with further addresses is called again, at the next of them.
+        let tried = attempts().filter(|leg| leg.other_than.is_none());
+        let tried = tried.filter_map(|leg| match (leg.transport_role(), &leg.target) {
+            (LegRole::Trunk(name, _), Some(to)) => Some((name.clone(), to.uri.clone())),
+            _ => None,
+        });
+        Some(tried.collect())
+    }
+}

@@ -1,0 +1,6 @@
+//! Voicemail: mailboxes, deposit and retrieval.
+
+pub mod mailbox;
+pub mod pin;
+pub mod prompts;
+pub mod stages;

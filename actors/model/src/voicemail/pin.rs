@@ -1,0 +1,55 @@
+//! Voicemail PINs that are set by phone. The digits stay on the call's node: only a hash or a verdict is committed.
+
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use crate::command::Observation;
+use crate::ids::{Extension, LegId, TenantId};
+use crate::ivr::flow::MenuAnswer;
+use crate::ivr::flow::secure_dtmf::SecretDigits;
+use crate::security::user::PinHash;
+
+/// Digits of a PIN. A shorter one is soon guessed.
+pub const PIN_LENGTH: RangeInclusive<usize> = 4..=12;
+
+/// A PIN that overrides the site file's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoicemailPinRow {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The owner of the voicemail box.
+    pub extension: Extension,
+    /// The PIN.
+    pub hash: PinHash,
+}
+
+/// What to do with an entered PIN.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PinEntry {
+    /// Hash it with this salt.
+    New([u8; 32]),
+    /// Compare it with this hash.
+    Verify(PinHash),
+}
+
+impl PinEntry {
+    /// What is committed in place of the digits.
+    pub fn observation(&self, leg: LegId, prompt: u32, digits: &SecretDigits) -> Observation {
+        let digits = digits.reveal();
+        let is_right = match self {
+            Self::New(salt) if PIN_LENGTH.contains(&digits.len()) => {
+                let hash = PinHash::new(digits, *salt);
+                return Observation::NewPin { leg, prompt, hash };
+            }
+            Self::New(_) => false,
+            Self::Verify(hash) => hash.matches(digits),
+        };
+        let answer = MenuAnswer::Code { is_right };
+        Observation::MenuAnswered {
+            leg,
+            prompt,
+            answer,
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Recording into a mailbox: the methods of the call's row.
+
+use crate::call::CallRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{Stage, VoiceCapture};
+use crate::ids::MailboxName;
+use crate::ivr::flow::ExpectedInput;
+use crate::ivr::speech::DtmfDigit;
+use crate::voicemail::mailbox::{CallerRecording, MailboxAudio, VoicemailKey};
+
+/// Ends what a caller speaks.
+pub const END: char = '#';
+
+impl VoiceCapture {
+    /// The only key that changes something. Somebody may press others while speaking, as often as they like.
+    pub fn expected_digits(&self) -> ExpectedInput {
+        ExpectedInput::Only(DtmfDigit::parse(END).filter(|_| !self.is_done))
+    }
+}
+
+/// The audio that the caller hears in a mailbox. The first key ends it.
+pub(crate) fn mailbox_audio(
+    call: &CallRow,
+    observed: &CallObserved,
+    hears: Option<&MailboxAudio>,
+) -> Audio {
+    let is_answered = observed.answering == Some(call.prompts);
+    match hears.filter(|_| !is_answered) {
+        Some(sound) => Audio::Mailbox(sound.clone(), call.prompts),
+        None => Audio::Silence,
+    }
+}
+
+impl CallRow {
+    /// How far the caller has come who speaks, into a mailbox or for a flow.
+    pub fn record_phase(&self) -> Option<&VoiceCapture> {
+        match &self.stage {
+            Stage::VoicemailDeposit(leaving) => leaving.record_phase(),
+            Stage::VoicemailRetrieval(collecting) => collecting.record_phase(),
+            Stage::Ivr(guided) => guided.voice_capture(),
+            _ => None,
+        }
+    }
+
+    /// The sound that the caller speaks now, into a mailbox or for a flow.
+    pub fn caller_recording(&self) -> Option<CallerRecording> {
+        let speaking = self.record_phase().filter(|speaking| !speaking.is_done);
+        speaking.map(|speaking| speaking.spoken)
+    }
+
+    /// The sound that the caller has spoken so. The caller waits until two nodes have it.
+    pub fn replicating_recording(&self) -> Option<CallerRecording> {
+        let speaking = self.record_phase().filter(|speaking| speaking.is_done);
+        speaking.map(|speaking| speaking.spoken)
+    }
+
+    /// The message or greeting that this sound becomes.
+    pub fn message_of(&self, spoken: CallerRecording) -> Option<VoicemailKey> {
+        let mailbox = self.mailbox()?.clone();
+        Some((self.tenant.clone(), mailbox, spoken.recording))
+    }
+
+    /// The mailbox in which the caller is.
+    pub fn mailbox(&self) -> Option<&MailboxName> {
+        match &self.stage {
+            Stage::VoicemailDeposit(leaving) => Some(&leaving.mailbox),
+            Stage::VoicemailRetrieval(collecting) => Some(&collecting.mailbox),
+            _ => None,
+        }
+    }
+
+    /// The prompt that the caller hears in a menu, flow or mailbox, or a party that is asked for secret digits: its
+    /// number, and how long the exchange waits for a key behind it, ms.
+    pub fn prompt(&self) -> Option<(u32, u64)> {
+        let wait_ms = match &self.stage {
+            Stage::Ivr(guided) => return Some((guided.run.prompt, guided.wait_ms)),
+            Stage::VoicemailDeposit(leaving) => leaving.input_timeout_ms(),
+            Stage::VoicemailRetrieval(collecting) => collecting.input_timeout_ms(),
+            Stage::SecureDtmf(confiding) => confiding.digit_timeout_ms()?,
+            _ => return None,
+        };
+        Some((self.prompts, wait_ms))
+    }
+
+    /// The caller hears something else in a mailbox from now on.
+    pub fn set_mailbox_stage(&mut self, stage: Stage) {
+        self.prompts = self.prompts.saturating_add(1);
+        self.stage = stage;
+    }
+}

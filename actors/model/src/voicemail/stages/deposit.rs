@@ -1,0 +1,42 @@
+//! Voicemail deposit: its audio and call state.
+
+use super::common::mailbox_audio;
+use crate::call::CallRow;
+use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::stage::{DepositStep, VoiceCapture, VoicemailDeposit};
+use crate::call::stages::playback::PlaybackAudio;
+use crate::ivr::flow::ExpectedInput;
+use crate::limits;
+
+impl PlaybackAudio for VoicemailDeposit {
+    fn playback_audio(&self, call: &CallRow, observed: &CallObserved) -> Audio {
+        mailbox_audio(call, observed, self.hears.as_ref())
+    }
+}
+
+impl VoicemailDeposit {
+    pub fn record_phase(&self) -> Option<&VoiceCapture> {
+        match &self.step {
+            DepositStep::Speaks(speaking) => Some(speaking),
+            DepositStep::Greeted | DepositStep::Told => None,
+        }
+    }
+
+    /// How long the exchange waits for a key behind what the caller hears, ms.
+    pub(crate) fn input_timeout_ms(&self) -> u64 {
+        match self.step {
+            DepositStep::Speaks(_) => limits::MESSAGE_MS_MAX,
+            DepositStep::Greeted | DepositStep::Told => 0,
+        }
+    }
+
+    /// The keys that change something now.
+    pub fn expected_digits(&self) -> ExpectedInput {
+        match &self.step {
+            DepositStep::Greeted => ExpectedInput::Key,
+            DepositStep::Speaks(speaking) => speaking.expected_digits(),
+            // Many press # twice, and should hear all the same what has become of the message.
+            DepositStep::Told => ExpectedInput::Only(None),
+        }
+    }
+}

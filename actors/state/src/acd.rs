@@ -1,0 +1,196 @@
+//! Extensions in queues: one of them has a few places there, so that somebody with a stolen password keeps neither
+//! customers waiting nor agents busy.
+//!
+//! Those who are served by an agent of a queue count as well. A fixed device may be another exchange with many callers
+//! behind it, and has no such bound.
+
+pub mod callback;
+mod dispatch;
+mod outage;
+pub mod queue_order;
+pub mod queues;
+pub mod treatment;
+
+use std::collections::BTreeSet;
+
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::shift::ShiftRow;
+use strowger_model::call::reconcile::CallObserved;
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{CallRow, Cause, LegTarget};
+use strowger_model::command::Rejection;
+use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName, TenantKey};
+use strowger_model::limits;
+use strowger_model::security::user::PinHash;
+use strowger_model::site::{QueueSpec, Script};
+use strowger_model::time::TimeMs;
+
+use crate::State;
+use crate::pbx::station::unknown_agent;
+use crate::tables::acd::SHIFT;
+
+impl State {
+    /// The number that a phone of the house dials to call this caller; `None` if no route leads there.
+    pub fn abandoned_dial_string(&self, row: &AbandonedCallerRow) -> Option<String> {
+        match &row.from.extension {
+            Some(extension) => Some(extension.to_string()),
+            None => self.callback_dial_string(&row.tenant, &row.from),
+        }
+    }
+
+    /// The callback that this caller has in the queue.
+    pub fn callback_of_abandoned(&self, row: &AbandonedCallerRow) -> Option<CallId> {
+        self.callback_of_caller(&row.tenant, &row.queue, &row.from)
+    }
+
+    /// Why a caller who gave up cannot be put among the callbacks: the `queue` has none, or no `route` leads there.
+    pub fn callback_blocker(&self, row: &AbandonedCallerRow) -> Option<&'static str> {
+        let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
+        let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
+            return Some("queue");
+        };
+        let is_possible = self.is_caller_dialable(&row.tenant, &row.from, rule);
+        (!is_possible).then_some("route")
+    }
+
+    /// Refuses an action of an agent who is not signed in.
+    pub fn check_signed_in(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        if !agent.signed_in {
+            return Err(Rejection::Conflict(format!(
+                "agent {} is signed out",
+                key.1
+            )));
+        }
+        Ok(())
+    }
+
+    /// Where an extension is rung: its bindings, best first, or its fixed contact.
+    pub fn extension_targets(&self, key: &TenantKey<Extension>) -> Vec<LegTarget> {
+        let fixed = self
+            .site(&key.0)
+            .and_then(|site| site.extensions.get(&key.1))
+            .and_then(|spec| spec.contact.clone());
+        if let Some(uri) = fixed {
+            return vec![LegTarget { uri, flow: None }];
+        }
+        let now = self.meta.now;
+        let row = self.registrations.get(key);
+        let mut bindings: Vec<_> = row
+            .into_iter()
+            .flat_map(|row| &row.bindings)
+            .filter(|binding| binding.expires_at > now)
+            .collect();
+        bindings.sort_by_key(|binding| std::cmp::Reverse(binding.q));
+        let targets = bindings.into_iter().map(|binding| binding.target());
+        targets.take(limits::FORKS_PER_CALL).collect()
+    }
+
+    /// The rules of the queue from which the caller came.
+    pub fn rules_of_queue(&self, call: &CallRow) -> Option<&QueueSpec> {
+        let visit = call.visit.as_ref()?;
+        self.queue_spec(&(call.tenant.clone(), visit.queue.clone()))
+    }
+
+    /// The agent who holds the caller of a queue for longer than the queue allows, and since when.
+    pub fn overdue_hold<'c>(
+        &self,
+        call: &'c CallRow,
+        now: TimeMs,
+    ) -> Option<(&'c AgentId, TimeMs)> {
+        let held = call.agent_hold()?;
+        let max_ms = self.rules_of_queue(call)?.hold_max_ms;
+        let max_ms = max_ms.unwrap_or(limits::HOLD_MAX_MS);
+        let is_late = max_ms > 0 && now.since(held.since) >= max_ms;
+        is_late.then_some((held.agent, held.since))
+    }
+
+    /// The people of the house who can be heard in a call now by a supervisor at this extension: agents by their
+    /// ids, others by their extensions.
+    pub fn monitored_parties(&self, call: &CallRow, at: &Extension) -> BTreeSet<String> {
+        let talk = call.in_talk(&CallObserved::default()).into_iter();
+        let names = talk.filter_map(|leg| {
+            let extension = self.party_at(call, leg).extension;
+            let agent = self.agent_of_leg(call, leg);
+            let name = agent.map(|agent| agent.to_string());
+            let is_other = extension.as_ref() != Some(at);
+            let name = name.or_else(|| Some(extension?.to_string()));
+            name.filter(|_| is_other)
+        });
+        names.collect()
+    }
+
+    /// True if an extension has as many calls in queues as it may, `but` for one.
+    pub(crate) fn is_at_queued_call_limit(
+        &self,
+        key: &TenantKey<Extension>,
+        but: Option<CallId>,
+    ) -> bool {
+        let is_own = |call: &&CallRow| {
+            let is_served = call.visit.is_some() && !call.is_over() && Some(call.id) != but;
+            is_served && self.served_party(call).extension.as_ref() == Some(&key.1)
+        };
+        let calls = self.occupied.get(key).into_iter().flatten();
+        let calls = calls.filter_map(|call| self.calls.get(call));
+        !self.is_fixed_device(key) && calls.filter(is_own).count() >= limits::QUEUED_PER_EXTENSION
+    }
+
+    /// The same for the party of a call that is led to a queue.
+    pub fn exceeds_queued_call_limit(&self, id: CallId) -> bool {
+        let call = self.calls.get(&id);
+        let party = call.and_then(|call| {
+            let extension = self.served_party(call).extension?;
+            Some((call.tenant.clone(), extension))
+        });
+        party.is_some_and(|key| self.is_at_queued_call_limit(&key, Some(id)))
+    }
+
+    /// Says what is broken about kept places.
+    pub(crate) fn check_saved_positions(&self, broken: &mut Vec<String>) {
+        for row in self.places.values() {
+            let queue = (row.tenant.clone(), row.queue.clone());
+            let places = self.waiting.get(&queue);
+            if places.is_some_and(|places| places.contains_key(&row.order)) {
+                broken.push(format!("a place kept in {} is taken", row.queue));
+            }
+        }
+        if self.places.len() > limits::PLACES_KEPT {
+            broken.push(String::from("more places are kept than may be"));
+        }
+    }
+
+    /// The first day whose shifts are retained, in days since 1970.
+    pub fn first_shift_day(&self) -> u64 {
+        ShiftRow::first_retained_day(
+            self.retention_now()
+                .before(SHIFT.retention_ms(self, None, None)),
+        )
+    }
+
+    /// The queue whose caller is asked about the talk when this leg of an agent ends with `cause`, and the flow
+    /// with the questions. `None` if no questions follow.
+    pub fn survey_after(
+        &self,
+        call: &CallRow,
+        leg: LegId,
+        cause: Cause,
+    ) -> Option<(QueueName, Script)> {
+        let has_hung_up = cause.status == Cause::NORMAL.status;
+        if call.survey.is_some() || !has_hung_up {
+            return None;
+        }
+        let queue = call.origin_queue(leg)?;
+        let site = self.site(&call.tenant)?;
+        let flow = site.queues.get(queue)?.survey.as_ref()?;
+        let is_there = site.flows.contains_key(flow);
+        is_there.then(|| (queue.clone(), Script::Flow(flow.clone())))
+    }
+
+    /// The PIN that is expected on a leg.
+    pub fn hot_desk_pin(&self, call: &CallRow, leg: LegId) -> Option<&PinHash> {
+        if !matches!(call.stage, Stage::HotDesk(_)) || call.caller()?.id != leg {
+            return None;
+        }
+        self.hot_desk_user(&call.to)?.pin.as_ref()
+    }
+}

@@ -1,0 +1,195 @@
+//! Queries about callbacks: whether a caller is eligible, and how the call is routed.
+
+use strowger_model::acd::assignment::PriorityFactors;
+use strowger_model::acd::callback::{CallbackRow, CallbackState, owner_key};
+use strowger_model::acd::dispatch::{AgentSearch, Dispatch, RoutingRequest};
+use strowger_model::acd::saved_position::redial_number;
+use strowger_model::acd::stages::callback_dial::Anchor;
+use strowger_model::call::{CallRow, Caller};
+use strowger_model::ids::{CallId, QueueName, TenantId, TenantKey};
+use strowger_model::pbx::dial_plan::{emergency_service, outbound_route};
+use strowger_model::site::{Callback, Numbering, QueueSpec, RouteSpec, Site};
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::splitmix64;
+
+use crate::State;
+
+impl State {
+    /// True when a caller can be called back: the caller has proved an extension, or came over a
+    /// trunk and has a number that a route leads to. Anybody may claim any number, and the exchange
+    /// pays for the call.
+    pub fn is_caller_dialable(&self, tenant: &TenantId, from: &Caller, rule: &Callback) -> bool {
+        if from.extension.is_some() {
+            return true;
+        }
+        if from.trunk.is_none() || redial_number(from).is_none() {
+            return false;
+        }
+        if rule.prefix.is_empty() {
+            return self.callback_dial_string(tenant, from).is_some();
+        }
+        let to = format!("{}{}", rule.prefix, from.number);
+        let site = self.site(tenant);
+        let way = site.and_then(|site| Some((site, outbound_route(site, &to)?)));
+        way.is_some_and(|(site, (route, number))| Self::can_call_back_via(site, route, &number))
+    }
+
+    fn can_call_back_via(site: &Site, route: &RouteSpec, number: &str) -> bool {
+        let mut readings = route
+            .embedded_number(site, number)
+            .into_iter()
+            .chain([number]);
+        readings.all(|number| Self::can_call_back(site, number))
+    }
+
+    /// The callback rule of the queue in which a caller waits, if this caller may take a callback.
+    pub fn callback_rule(&self, call: &CallRow) -> Option<&Callback> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
+        let rule = spec.treatment.callback.as_ref();
+        let rule = rule.filter(|rule| !rule.messages_only)?;
+        self.is_caller_dialable(&call.tenant, &self.served_party(call), rule)
+            .then_some(rule)
+    }
+
+    /// The callback that a customer has in a queue.
+    pub fn callback_of_caller(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+        from: &Caller,
+    ) -> Option<CallId> {
+        let owner = owner_key(tenant, queue, from)?;
+        self.callback_index.by_owner(&owner)
+    }
+
+    /// When callbacks of a queue that may not be dialled now can be again, as far as that
+    /// is known.
+    pub fn callbacks_resume_at(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
+        let rule = self.queue_spec(queue)?.treatment.callback.as_ref()?;
+        let key = (queue.0.clone(), rule.hours.clone()?);
+        let row = self.hours.get(&key).filter(|row| !row.noted)?;
+        row.next_change(self.meta.now)
+    }
+
+    /// Where a callback seeks an agent, if it does.
+    pub fn callback_routing_request(
+        &self,
+        row: &CallbackRow,
+        dispatch: &Dispatch,
+    ) -> Option<RoutingRequest> {
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let waits = row.state == CallbackState::Waiting;
+        let spec = self.queue_spec(&queue).filter(|_| waits)?;
+        self.is_callback_window_open(&queue).then_some(())?;
+        Some(RoutingRequest {
+            search: AgentSearch::Pool(dispatch.pool_of(&queue, row.step)?),
+            claim: callback_priority_factors(row, spec),
+        })
+    }
+
+    /// Where a call of our own begins: one of the service addresses held, `None` when no node can
+    /// dial now. Each has the same chance, also when calls come at regular intervals of the log.
+    pub fn pick_anchor(&self) -> Option<Anchor> {
+        self.pick_anchor_where(|_| true)
+    }
+
+    /// The same among the nodes that `admits` accepts.
+    pub(crate) fn pick_anchor_where(
+        &self,
+        admits: impl Fn(strowger_model::ids::NodeId) -> bool,
+    ) -> Option<Anchor> {
+        let held = self.outbound_anchors().into_iter();
+        let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
+        let mut held: Vec<Anchor> = held.collect();
+        let drains =
+            |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
+        if !held.iter().all(drains) {
+            // A node that calls are leaving begins none, unless there is no other.
+            held.retain(|anchor| !drains(anchor));
+        }
+        held.retain(|(.., node)| admits(*node));
+        // Dial attempts cannot move, so a stream of them would delay a failback for ever.
+        let is_due = |(address, ..): &Anchor| self.meta.failbacks.is_due(*address, self.meta.now);
+        if held.iter().all(is_due) {
+            held.truncate(1);
+        } else {
+            held.retain(|anchor| !is_due(anchor));
+        }
+        let turn = usize::try_from(splitmix64(self.meta.index)).unwrap_or(0);
+        held.get(turn.checked_rem(held.len())?).copied()
+    }
+
+    /// The number with which a phone of the house calls this caller outside, as a route takes it: as it came,
+    /// as it is dialled in the country, or behind the digit for an outside line. No emergency number.
+    pub fn callback_dial_string(&self, tenant: &TenantId, from: &Caller) -> Option<String> {
+        let site = self.site(tenant)?;
+        let number = &from.number;
+        let is_number = number.bytes().any(|byte| byte.is_ascii_digit());
+        let takes_whole = |way: &String| {
+            let route = outbound_route(site, way).map(|(route, _)| route);
+            route.is_some_and(|route| route.is_plain() && !route.strips_access_code())
+        };
+        let unrestricted = || site.routes.iter().filter(|route| route.permits(None));
+        let as_it_came = is_routed_as_it_came(site, from).then(|| number.clone());
+        let way = as_it_came
+            .or_else(|| {
+                ways_to_dial(&site.numbering, from)
+                    .into_iter()
+                    .find(takes_whole)
+            })
+            .or_else(|| {
+                let mut rewriting = unrestricted().filter(|route| !route.is_plain());
+                rewriting.find_map(|route| site.dial_string_via(route, from.e164?))
+            })
+            .or_else(|| {
+                let line = unrestricted().find(|route| route.strips_access_code())?;
+                Some(format!("{}{number}", line.prefix))
+            });
+        way.filter(|way| {
+            let beyond = outbound_route(site, way);
+            let is_open =
+                beyond.is_none_or(|(route, number)| Self::can_call_back_via(site, route, &number));
+            is_number && is_open && emergency_service(site, way).is_none()
+        })
+    }
+}
+
+/// The facts that decide a callback's turn in a queue.
+pub fn callback_priority_factors(row: &CallbackRow, spec: &QueueSpec) -> PriorityFactors {
+    PriorityFactors {
+        order: row.order,
+        entered_at: row.since,
+        weight: spec.weight.saturating_add(row.priority),
+        slope: spec.slope,
+        age_max_ms: spec.age_max_ms,
+    }
+}
+
+/// True if a route takes the number of a caller as it came. A number may begin by chance with the digit for an
+/// outside line, as 917 555 0123 does: without that digit it would be the number of somebody else.
+fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
+    let Some((route, rest)) = outbound_route(site, &from.number) else {
+        return false;
+    };
+    let is_abroad = ["+", site.numbering.international_prefix.as_str()].contains(&&*route.prefix);
+    let loses_digit = route.strips_access_code() && route.strip > 0 && !is_abroad;
+    let is_another = from
+        .e164
+        .is_some_and(|own| own.to_string() != site.normalize_number(&rest));
+    !is_another || route.is_plain() && !loses_digit
+}
+
+/// The forms in which the number of a caller is dialled inside the country, and abroad.
+fn ways_to_dial(numbering: &Numbering, from: &Caller) -> Vec<String> {
+    let complete = from.e164.map(|number| number.to_string());
+    let digits = complete.as_deref().and_then(|all| all.strip_prefix('+'));
+    let country = Some(&numbering.country).filter(|country| !country.is_empty());
+    let abroad = Some(&numbering.international_prefix).filter(|prefix| !prefix.is_empty());
+    let national = digits.zip(country);
+    let national = national.and_then(|(digits, country)| digits.strip_prefix(country.as_str()));
+    let national = national.map(|national| format!("{}{national}", numbering.trunk_prefix));
+    let abroad = digits.zip(abroad);
+    let abroad = abroad.map(|(digits, prefix)| format!("{prefix}{digits}"));
+    national.into_iter().chain(abroad).collect()
+}

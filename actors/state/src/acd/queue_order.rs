@@ -1,0 +1,137 @@
+//! Waiting callers, as supervisors are told of them: who is served next, and why each still waits. Records
+//! keep the reason for which a caller had to wait.
+//!
+//! Nothing is decided here: both follow from the facts by which `assign` decides.
+
+use strowger_model::acd::agent::AgentState;
+use strowger_model::acd::dispatch::{AgentPool, PoolId};
+use strowger_model::call::CallRow;
+use strowger_model::ids::{AgentId, CallId, QueueName, TenantKey};
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+use crate::acd::queues::priority_factors;
+
+/// Why a caller still waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LiveWaitReason<'s> {
+    /// The call rings at this agent.
+    Rings(&'s AgentId),
+    /// The caller waits for this agent, who is in this state.
+    Kept(&'s AgentId, AgentState),
+    /// Nobody who could serve the caller is at work.
+    NobodyAtWork,
+    /// Everybody who could serve the caller is busy.
+    NobodyFree,
+    /// Agents of the queue are free, and none of them has the skills.
+    Skills,
+    /// Every free agent has missed this caller before.
+    Missed,
+    /// An agent is free: it is the caller's turn, or that of others before.
+    Turn,
+    /// The caller has proved nothing, and nothing has come from there yet.
+    Unheard,
+}
+
+impl LiveWaitReason<'_> {
+    /// The word in the interface.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Rings(_) => "rings",
+            Self::Kept(..) => "kept",
+            Self::NobodyAtWork => "nobody_at_work",
+            Self::NobodyFree => "nobody_free",
+            Self::Skills => "skills",
+            Self::Missed => "missed",
+            Self::Turn => "turn",
+            Self::Unheard => "unheard",
+        }
+    }
+}
+
+impl State {
+    /// The order, start of the wait and priority with which no waiting caller outscores this one.
+    pub fn head_position(&self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs, i64)> {
+        let call = self.calls.get(&id)?;
+        let key = (call.tenant.clone(), queue.clone());
+        let (mut since, mut priority) = (call.started_at, call.priority);
+        for entry in self
+            .waiting_calls(&key)
+            .filter_map(|other| other.visit.as_ref())
+        {
+            since = since.min(entry.since);
+            // A tie goes to the earlier call.
+            let lead = i64::from(!entry.is_rescue && entry.order < id.0);
+            priority = priority.max(entry.priority.saturating_add(lead));
+        }
+        Some((id.0, since, priority))
+    }
+
+    /// The callers who wait in a queue, in the order in which they are served if nobody comes who goes
+    /// first.
+    pub fn callers_in_order(&self, queue: &TenantKey<QueueName>) -> Vec<&CallRow> {
+        let Some(spec) = self.queue_spec(queue) else {
+            return Vec::new();
+        };
+        let waiting = self.waiting_calls(queue).filter_map(|call| {
+            let claim = priority_factors(call.visit.as_ref()?, spec);
+            Some((claim.precedence(self.meta.now), call))
+        });
+        let mut waiting: Vec<_> = waiting.collect();
+        // The greatest precedence is served first.
+        waiting.sort_by(|(one, _), (other, _)| other.cmp(one));
+        waiting.into_iter().map(|(_, call)| call).collect()
+    }
+
+    /// Why the caller of a call still waits; `None` if the call does not wait in a queue.
+    pub fn live_wait_reason<'s>(&'s self, call: &'s CallRow) -> Option<LiveWaitReason<'s>> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        if let Some(offer) = visit.offers.first() {
+            return Some(LiveWaitReason::Rings(&offer.agent));
+        }
+        if call.silent_guest_leg().is_some() {
+            return Some(LiveWaitReason::Unheard);
+        }
+        if let (Some(agent), Some(_)) = (&visit.preferred, visit.meant_until) {
+            let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
+            let state = row.map_or(AgentState::SignedOut, |row| self.agent_state(row));
+            return Some(LiveWaitReason::Kept(agent, state));
+        }
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let pool = self.dispatch.pool_of(&queue, visit.step);
+        let pool = pool.and_then(|id: PoolId| self.dispatch.pool(id));
+        let Some(pool) = pool else {
+            return Some(LiveWaitReason::NobodyAtWork);
+        };
+        if self.eligible_agents(pool, call.id).next().is_some() {
+            return Some(LiveWaitReason::Turn);
+        }
+        if !pool.ready.is_empty() {
+            let is_skilled = self.skill_filter(pool, call.id);
+            let has_skilled = pool.ready.iter().any(|(_, agent)| is_skilled(agent));
+            return Some(if has_skilled {
+                LiveWaitReason::Missed
+            } else {
+                LiveWaitReason::Skills
+            });
+        }
+        Some(if self.has_free_unfit(pool) {
+            LiveWaitReason::Skills
+        } else if pool.working.is_empty() {
+            LiveWaitReason::NobodyAtWork
+        } else {
+            LiveWaitReason::NobodyFree
+        })
+    }
+
+    /// True if an agent is free who serves the queue and lacks the skills.
+    fn has_free_unfit(&self, pool: &AgentPool) -> bool {
+        let mut unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
+        unfit.any(|agent| {
+            let key = (pool.queue.0.clone(), agent.clone());
+            let presence = self.dispatch.presence(&key);
+            presence.is_some_and(|one| one.ready.is_some())
+        })
+    }
+}

@@ -1,0 +1,180 @@
+//! Queries about queues: positions, priorities and eligible agents.
+
+use strowger_model::acd::agent::AgentState;
+use strowger_model::acd::assignment::{AgentRank, PriorityFactors, random_start};
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::acd::dispatch::{AgentPool, AgentSearch, Dispatch, RoutingRequest};
+use strowger_model::acd::skill::SkillRule;
+use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::call::{CallRow, QueueEntry, SkippedAgent};
+use strowger_model::ids::{AgentId, CallId, InteractionId, QueueName, TenantKey};
+use strowger_model::site::{QueueSpec, Strategy};
+
+use crate::State;
+
+impl State {
+    /// Place of a waiting call in its queue, from 1: behind the callers and the callbacks
+    /// that are served before it, if nobody comes who goes first.
+    pub fn queue_position(&self, call: &CallRow) -> Option<u64> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let claim = priority_factors(visit, self.queue_spec(&queue)?);
+        let ahead = |line: &WaitingLine| line.count_ahead(visit.priority, &claim, self.meta.now);
+        let callers = ahead(self.lines.get(&queue)?);
+        // Outside their hours callbacks take no turn.
+        let line = self.callback_index.waiting_line(&queue);
+        let callbacks = line
+            .filter(|_| self.is_callback_window_open(&queue))
+            .map_or(0, ahead);
+        u64::try_from(callers + callbacks)
+            .ok()
+            .map(|before| before + 1)
+    }
+
+    /// A queue's part of the site.
+    pub fn queue_spec(&self, queue: &TenantKey<QueueName>) -> Option<&QueueSpec> {
+        self.site(&queue.0)?.queues.get(&queue.1)
+    }
+
+    /// Where a queued call or conversation seeks an agent.
+    pub(crate) fn routing_request_for(
+        &self,
+        visit: &QueueEntry,
+        queue: &TenantKey<QueueName>,
+        dispatch: &Dispatch,
+    ) -> Option<RoutingRequest> {
+        let spec = self.queue_spec(queue)?;
+        let search = match (&visit.preferred, visit.meant_until) {
+            (Some(agent), Some(_)) => AgentSearch::Agent((queue.0.clone(), agent.clone())),
+            _ => AgentSearch::Pool(dispatch.pool_of(queue, visit.step)?),
+        };
+        Some(RoutingRequest {
+            search,
+            claim: priority_factors(visit, spec),
+        })
+    }
+
+    /// The callback that seeks an agent under this id; `None` if that is a caller.
+    pub fn queued_callback(&self, seeker: CallId) -> Option<&CallbackRow> {
+        self.callbacks.get(&seeker).filter(|row| !row.is_dormant())
+    }
+
+    /// Agents who missed a caller, or did not take a callback.
+    pub fn skipped_agents(&self, seeker: CallId) -> &[SkippedAgent] {
+        if let Some(row) = self.queued_callback(seeker) {
+            return &row.passed_over;
+        }
+        let visit = self.calls.get(&seeker).and_then(|row| row.visit.as_ref());
+        let visit = visit.or_else(|| {
+            self.conversations
+                .get(&InteractionId(seeker.0))?
+                .queue_entry()
+        });
+        visit.map_or(&[], |visit| &visit.passed_over)
+    }
+
+    /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's
+    /// rule relaxes, and while nobody at work has it, so that it never strands a caller.
+    pub fn skill_filter<'s>(
+        &'s self,
+        pool: &'s AgentPool,
+        seeker: CallId,
+    ) -> impl Fn(&AgentId) -> bool + 's {
+        let callback = self.queued_callback(seeker).map(|row| &row.data);
+        let data = callback.or_else(|| Some(&self.calls.get(&seeker)?.data));
+        let fits = move |rule: &SkillRule, agent: &AgentId| {
+            let spec = self
+                .site(&pool.queue.0)
+                .and_then(|site| site.agents.get(agent));
+            spec.is_some_and(|spec| rule.matches(&spec.skills))
+        };
+        let rule = data.map(|data| &data.skill).filter(|rule| {
+            **rule != SkillRule::Anyone
+                && pool.step == 0
+                && pool.working.iter().any(|agent| fits(rule, agent))
+        });
+        move |agent: &AgentId| rule.is_none_or(|rule| fits(rule, agent))
+    }
+
+    /// Ready members of a pool who may be offered this caller or callback, in the order of
+    /// asking.
+    pub fn eligible_agents<'s>(
+        &'s self,
+        pool: &'s AgentPool,
+        seeker: CallId,
+    ) -> impl Iterator<Item = &'s AgentId> {
+        let begin = match pool.strategy {
+            Strategy::Random => random_start(self.meta.index, seeker.0),
+            _ => AgentRank(0, 0, 0),
+        };
+        let passed_over = self.skipped_agents(seeker);
+        let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
+        let is_skilled = self.skill_filter(pool, seeker);
+        // Agents who missed the caller are asked again only when every agent at work has done so.
+        let again = !passed_over.is_empty()
+            && pool
+                .working
+                .iter()
+                .all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
+        // A conversation does not depend on a registration that may just have expired.
+        let is_conversation = self.conversations.contains_key(&InteractionId(seeker.0));
+        let bound = |rank: AgentRank| (rank, AgentId::from(""));
+        let next_penalty = move |least: u32| {
+            let mut rest = pool.ready.range(bound(AgentRank(least, 0, 0))..);
+            rest.next().map(|(rank, _)| rank.0)
+        };
+        let penalties = std::iter::successors(next_penalty(0), move |last| {
+            next_penalty(last.checked_add(1)?)
+        });
+        let turns = penalties.flat_map(move |penalty| {
+            let from = bound(begin.with_penalty(penalty));
+            let wrapped = pool
+                .ready
+                .range(bound(AgentRank(penalty, 0, 0))..from.clone());
+            pool.ready
+                .range(from..)
+                .take_while(move |(rank, _)| rank.0 == penalty)
+                .chain(wrapped)
+        });
+        turns.map(|(_, agent)| agent).filter(move |agent| {
+            missed_by(agent).is_none_or(|passed| again && passed.until.is_none())
+                && is_skilled(agent)
+                && (is_conversation || self.is_ready_now(&(pool.queue.0.clone(), (*agent).clone())))
+        })
+    }
+
+    /// True when an agent is ready at this very time: bindings may have ended since.
+    pub fn is_ready_now(&self, key: &TenantKey<AgentId>) -> bool {
+        self.agents
+            .get(key)
+            .is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
+    }
+
+    /// True when customers of a queue may be called back now, as far as that was noted.
+    pub fn is_callback_window_open(&self, queue: &TenantKey<QueueName>) -> bool {
+        let rule = self.queue_spec(queue);
+        if rule.is_some_and(|spec| spec.treatment.callback.is_none()) {
+            // Callbacks from outage mode need no settings. All others of this queue are suspended.
+            return self.has_level(2);
+        }
+        let rule = rule.and_then(|spec| spec.treatment.callback.as_ref());
+        rule.is_some_and(|rule| match &rule.hours {
+            None => true,
+            Some(hours) => {
+                let row = self.hours.get(&(queue.0.clone(), hours.clone()));
+                row.is_some_and(|row| row.noted)
+            }
+        })
+    }
+}
+
+/// The facts that decide a caller's turn in a queue.
+pub fn priority_factors(visit: &QueueEntry, spec: &QueueSpec) -> PriorityFactors {
+    PriorityFactors {
+        order: visit.order,
+        entered_at: visit.since,
+        weight: spec.weight.saturating_add(visit.priority),
+        slope: spec.slope,
+        age_max_ms: spec.age_max_ms,
+    }
+}

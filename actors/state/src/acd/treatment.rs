@@ -1,0 +1,191 @@
+//! What a waiting caller hears and is offered: announcements, estimated wait and callbacks.
+
+use strowger_model::acd::estimator::{WaitEstimator, WaitInputs};
+use strowger_model::acd::saved_position::count_ahead;
+use strowger_model::call::CallRow;
+use strowger_model::ids::{GroupName, QueueName, TenantKey};
+use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language, QueueAnnouncement};
+use strowger_model::limits;
+use strowger_model::site::{Site, Target, Treatment};
+use strowger_model::statistics::tally::Subject;
+
+use crate::State;
+
+impl State {
+    /// How a queue treats the callers who wait in it.
+    pub fn queue_treatment(&self, key: &TenantKey<QueueName>) -> Option<&Treatment> {
+        let spec = self.site(&key.0)?.queues.get(&key.1)?;
+        Some(&spec.treatment)
+    }
+
+    fn treatment_of(&self, call: &CallRow) -> Option<&Treatment> {
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
+        let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
+        Some(&spec.treatment)
+    }
+
+    /// Pause between two announcements to this waiting caller, ms; `None` = none are made.
+    pub fn announcement_interval_ms(&self, call: &CallRow) -> Option<u64> {
+        let pause = self.treatment_of(call)?.announce_ms;
+        (pause > 0).then_some(pause)
+    }
+
+    /// The announcement for this waiting caller now; `None` when there is nothing to tell.
+    pub fn queue_announcement(&self, call: &CallRow) -> Option<(Language, Announcement)> {
+        let treatment = self.treatment_of(call)?;
+        let visit = call.visit.as_ref()?;
+        let queue = (call.tenant.clone(), visit.queue.clone());
+        let place = self.queue_position(call)?;
+        let wait_ms = treatment
+            .expected_wait
+            .then(|| self.estimated_wait_ms(&queue, visit.order, place))
+            .flatten();
+        let minutes = wait_ms.map(|ms| (ms + 30_000) / 60_000);
+        let content = QueueAnnouncement {
+            position: treatment
+                .position
+                .then(|| u16::try_from(place).unwrap_or(u16::MAX)),
+            wait_min: minutes.map(|minutes| u16::try_from(minutes).unwrap_or(u16::MAX)),
+            callback: self.callback_offered(call),
+            advert: treatment.advert.map(|(key, _)| key),
+            exit: treatment.exit.as_ref().map(|(key, _)| *key),
+        };
+        (!content.is_empty()).then_some((treatment.language, Announcement::Waiting(content)))
+    }
+
+    /// True when a key means something now: to the queue of this waiting caller, or because it refuses
+    /// the recording, skips in one that is played, or ends a message.
+    pub fn accepts_dtmf(&self, call: &CallRow, key: DtmfDigit) -> bool {
+        let means = |treatment: &Treatment| {
+            treatment.advert.is_some_and(|(own, _)| own == key)
+                || treatment.exit.as_ref().is_some_and(|(own, _)| *own == key)
+        };
+        self.is_recording_opt_out_digit(call, key)
+            || call.is_seek_digit(key)
+            || call.ends_training_reply(key)
+            || call.accepts_outage_callback(key)
+            || call.accepts_opt_out(key)
+            || call.is_preview_dial_digit(key)
+            || call.is_voicemail_preview()
+            || self.treatment_of(call).is_some_and(means)
+            || self.callback_rule(call).is_some_and(|rule| rule.key == key)
+    }
+
+    /// The key that takes a callback, once this caller has waited long enough for it.
+    fn callback_offered(&self, call: &CallRow) -> Option<DtmfDigit> {
+        let rule = self.callback_rule(call)?;
+        let waited_ms = self.meta.now.since(call.visit.as_ref()?.entered_at);
+        (waited_ms >= rule.after_ms).then_some(rule.key)
+    }
+
+    /// The estimated wait at a place of a queue, ms, for a caller with this order, as
+    /// [`WaitEstimator::expected_ms`] works it out. Callers who came earlier to other queues count in
+    /// proportion to the agents that serve both. `None` before the first call is over or while
+    /// nobody is at work.
+    pub fn estimated_wait_ms(
+        &self,
+        queue: &TenantKey<QueueName>,
+        order: u64,
+        place: u64,
+    ) -> Option<u64> {
+        let estimator = self.estimator(queue)?;
+        let cycle_ms = estimator.cycle_ms()?;
+        let first = self.dispatch.pool_of(queue, 0)?;
+        let pool = self.dispatch.pool(first)?;
+        let mut ahead = WaitInputs {
+            turns_milli: place.saturating_mul(1_000),
+            work_ms: place.saturating_mul(cycle_ms),
+            agents: u64::try_from(pool.working.len()).ok()?,
+            ready: u64::try_from(pool.ready.len()).ok()?,
+        };
+        for (rival, shared) in self.dispatch.competing_pools(first) {
+            let Some(other) = self.dispatch.pool(rival) else {
+                continue;
+            };
+            let Some(places) = self.waiting.get(&other.queue) else {
+                continue;
+            };
+            let earlier = count_ahead(places.len(), places.range(..order), places.range(order..));
+            let earlier = u64::try_from(earlier).unwrap_or(u64::MAX);
+            let members = u64::try_from(other.members.len())
+                .unwrap_or(u64::MAX)
+                .max(1);
+            let turns_milli = earlier.saturating_mul(1_000).saturating_mul(shared) / members;
+            let cycle_ms = self
+                .estimator(&other.queue)
+                .and_then(WaitEstimator::cycle_ms)
+                .unwrap_or(cycle_ms);
+            ahead.turns_milli = ahead.turns_milli.saturating_add(turns_milli);
+            let work_ms = turns_milli.saturating_mul(cycle_ms) / 1_000;
+            ahead.work_ms = ahead.work_ms.saturating_add(work_ms);
+        }
+        estimator.expected_ms(ahead)
+    }
+
+    fn estimator(&self, queue: &TenantKey<QueueName>) -> Option<&WaitEstimator> {
+        let subject = Subject::Queue(queue.1.clone());
+        let row = self.figures.get(&(queue.0.clone(), subject))?;
+        row.pace.as_ref()
+    }
+
+    /// Agents at work who may serve a queue, whatever they are doing; `None` without such a
+    /// queue.
+    pub fn staffed_agents(&self, queue: &TenantKey<QueueName>) -> Option<u64> {
+        let pool = self.dispatch.pool(self.dispatch.pool_of(queue, 0)?)?;
+        u64::try_from(pool.working.len()).ok()
+    }
+}
+
+/// Finds overflows that lead from a queue back to itself, also through ring groups that nobody answers,
+/// and returns the queues on this way. Without this check, a caller could be sent round for ever. Ways
+/// through menus and flows are found by [`find_routing_loop`](strowger_model::site::find_routing_loop).
+pub fn find_overflow_loop(site: &Site) -> Option<Vec<QueueName>> {
+    let queues = &site.queues;
+    // Where a group leads; it is checked elsewhere that groups do not lead in circles.
+    let beyond_group = |mut group: GroupName| {
+        for _ in 0..limits::RING_GROUPS_PER_CALL {
+            match site.ring_groups.get(&group)?.otherwise.clone()? {
+                Target::Group(next) => group = next,
+                Target::Queue(queue) => return Some(queue),
+                Target::Extension(_) | Target::Outside(_) | Target::Script(_) => return None,
+            }
+        }
+        None
+    };
+    let next = |queue: &QueueName| -> Vec<QueueName> {
+        let Some(spec) = queues.get(queue) else {
+            return Vec::new();
+        };
+        let treatment = &spec.treatment;
+        let targets = [
+            treatment.max_wait.as_ref().map(|(_, target)| target),
+            treatment.max_length.as_ref().map(|(_, target)| target),
+            treatment.unstaffed.as_ref(),
+        ];
+        let queue = |target: &Target| match target {
+            Target::Queue(queue) => Some(queue.clone()),
+            Target::Group(group) => beyond_group(group.clone()),
+            Target::Extension(_) | Target::Outside(_) | Target::Script(_) => None,
+        };
+        targets.into_iter().flatten().filter_map(queue).collect()
+    };
+    for start in queues.keys() {
+        // Depth first; a way is never longer than there are queues.
+        let mut ways = vec![vec![start.clone()]];
+        let mut seen = std::collections::BTreeSet::new();
+        while let Some(way) = ways.pop() {
+            let Some(last) = way.last() else { continue };
+            for queue in next(last) {
+                let mut longer = way.clone();
+                longer.push(queue.clone());
+                if queue == *start {
+                    return Some(longer);
+                }
+                if seen.insert(queue) {
+                    ways.push(longer);
+                }
+            }
+        }
+    }
+    None
+}

@@ -1,0 +1,77 @@
+//! Circuit breakers: queries of the state.
+
+use strowger_model::breaker::dial::{DialHold, HoldCause};
+use strowger_model::breaker::{BreakerRow, CallProvider, OpenBreaker};
+use strowger_model::call::CallRow;
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::site::{ContentSpec, Site};
+
+use crate::State;
+
+impl State {
+    /// True if some route has a trunk that is enabled and whose breaker is closed.
+    pub fn has_healthy_route(&self, site: &Site) -> bool {
+        site.routes
+            .iter()
+            .filter(|route| route.permits(None))
+            .flat_map(|route| &route.trunks)
+            .any(|choice| {
+                let trunk = (site.tenant.clone(), choice.what.clone());
+                self.trunk_outage(&trunk).is_none()
+                    && self.trunks.get(&trunk).is_some_and(|row| !row.is_off)
+            })
+    }
+
+    /// The outage of a bot that a campaign's flows lead to, unless a trial call is due.
+    pub fn bot_hold(&self, site: &Site, content: &ContentSpec) -> Option<DialHold> {
+        self.breakers.values().find_map(|row| {
+            let open = row.open.as_ref()?;
+            let is_held =
+                guards(row, site, content) && (!open.is_half_open || self.has_trial_call(row));
+            is_held.then(|| DialHold {
+                provider: row.provider.clone(),
+                cause: HoldCause::Open(open.reason.clone()),
+                until: self.meta.now.plus(limits::DIAL_RECHECK_MS),
+            })
+        })
+    }
+
+    /// True while a call that began after the last failed one may still test the bot.
+    fn has_trial_call(&self, row: &BreakerRow) -> bool {
+        self.calls.values().any(|call| {
+            row.outage_leg
+                .is_none_or(|leg| call.id.index() > leg.index())
+                && call.answered_at.is_none()
+                && self.may_meet_bot(call, row)
+        })
+    }
+
+    pub fn may_meet_bot(&self, call: &CallRow, row: &BreakerRow) -> bool {
+        let task = call.task.as_ref().filter(|_| !call.is_over());
+        task.zip(self.site(&call.tenant))
+            .is_some_and(|(task, site)| {
+                site.campaign(&task.campaign)
+                    .is_some_and(|spec| guards(row, site, &spec.content))
+            })
+    }
+}
+
+/// True for the breaker of a bot that a campaign's flows lead to.
+fn guards(row: &BreakerRow, site: &Site, content: &ContentSpec) -> bool {
+    row.tenant == site.tenant
+        && matches!(&row.provider, CallProvider::Bot(name) if site.leads_to_bot(content, name))
+}
+
+pub type BreakerKey = TenantKey<CallProvider>;
+
+pub fn trunk_key((tenant, name): &TenantKey<TrunkName>) -> BreakerKey {
+    (tenant.clone(), CallProvider::Trunk(name.clone()))
+}
+
+impl State {
+    /// The outage of a trunk whose breaker is open.
+    pub fn trunk_outage(&self, trunk: &TenantKey<TrunkName>) -> Option<&OpenBreaker> {
+        self.breakers.get(&trunk_key(trunk))?.open.as_ref()
+    }
+}

@@ -1,0 +1,336 @@
+//! The party that a phone of the house shows: its number, and the name that the site gives an extension
+//! or that is kept with a customer.
+//!
+//! Invariants: names are for phones of the house, and no trunk is told any. If an extension
+//! forwards its calls to a number outside, phones show the extension and not that number.
+
+use strowger_model::call::data::failed_verification;
+use strowger_model::call::segment::Segment;
+use strowger_model::call::{CallRow, Caller, DesiredLegState, LegRole, LegRow, PresentedCallerId};
+use strowger_model::call_state::CallState;
+use strowger_model::ids::{CustomerId, Extension};
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+
+/// A party as a phone of the house is shown it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PresentedParty {
+    /// Its number and name.
+    pub shown: PresentedCallerId,
+    /// The customer who this is: the name kept with the customer comes first.
+    pub customer: Option<CustomerId>,
+    /// Words before the name, such as the client company that is called; may be empty.
+    pub before: String,
+}
+
+/// Stands before the name of a party that nobody has taken, at the phone that had passed it on or parked
+/// it.
+const BACK: &str = "Back: ";
+/// The same where the country code is 86.
+const BACK_IN_CHINA: &str = "退回：";
+
+/// Stands before the name while a supervisor listens.
+const OVERHEARD: &str = "Monitored: ";
+/// The same where the country code is 86.
+const OVERHEARD_IN_CHINA: &str = "监听中：";
+
+impl State {
+    /// The name of a party: the one that the site gives its extension, else the one that came with
+    /// the call.
+    pub(crate) fn display_name(&self, call: &CallRow, party: &Caller) -> String {
+        let site = self.site(&call.tenant);
+        let extension = party.extension.as_ref();
+        let spec = extension.and_then(|extension| site?.extensions.get(extension));
+        let name = spec.and_then(|spec| spec.name.as_ref());
+        name.unwrap_or(&party.display).clone()
+    }
+
+    /// The name of the extension that was dialled; empty for any other number.
+    pub(crate) fn dialled_display_name(&self, call: &CallRow) -> String {
+        self.display_name(call, &Caller::from_extension(Extension::from(&*call.to)))
+    }
+
+    /// The caller as a phone is shown it that rings for this call.
+    pub fn ringing_party_id(&self, call: &CallRow, role: &LegRole) -> PresentedParty {
+        let customer = match role {
+            LegRole::Trunk(..) => None,
+            // An extension that is to call sees the customer whom it will reach.
+            _ if call.is_originating() => call.customer.clone(),
+            _ => customer_as(call, &self.presented_served_party(call)),
+        };
+        let is_in_china = self.is_in_china(call);
+        let is_back = call.is_recalling() && matches!(role, LegRole::Extension(_));
+        let back = match (is_back, is_in_china) {
+            (false, _) => "",
+            (true, false) => BACK,
+            (true, true) => BACK_IN_CHINA,
+        };
+        PresentedParty {
+            shown: self.presented_caller_id(call, role),
+            customer,
+            before: format!(
+                "{back}{}{}",
+                self.client_called(call, role),
+                self.name_prefix(call, role)
+            ),
+        }
+    }
+
+    /// Names the client company that is called to a phone that answers for it; empty if there is none.
+    fn client_called(&self, call: &CallRow, role: &LegRole) -> String {
+        let answers = matches!(role, LegRole::Agent(_) | LegRole::Extension(_));
+        let client = call.client.as_ref().filter(|_| answers);
+        let site = self.site(&call.tenant);
+        let client = client.and_then(|client| site?.clients.get(client));
+        match client {
+            None => String::new(),
+            Some(client) if self.is_in_china(call) => format!("{}：", client.title),
+            Some(client) => format!("{}: ", client.title),
+        }
+    }
+
+    fn is_in_china(&self, call: &CallRow) -> bool {
+        let site = self.site(&call.tenant);
+        site.is_some_and(|site| site.numbering.country == "86")
+    }
+
+    /// The party with which the phone of a leg is connected, or that rings for it. `None` if there is
+    /// nothing to say: the leg leads to no phone of the house, or several parties ring or talk. While a
+    /// supervisor listens there is always something to say.
+    pub fn connected_party(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
+        self.connected_party_update(None, call, leg)
+    }
+
+    /// The same for a phone that shows this party now. If it shows words before the name, it is told in any
+    /// case, so that they do not stay when they hold no longer.
+    pub fn connected_party_update(
+        &self,
+        told: Option<&PresentedParty>,
+        call: &CallRow,
+        leg: &LegRow,
+    ) -> Option<PresentedParty> {
+        let overheard = match (call.shows_monitoring(leg), self.is_in_china(call)) {
+            (false, _) => "",
+            (true, false) => OVERHEARD,
+            (true, true) => OVERHEARD_IN_CHINA,
+        };
+        let client = self.client_called(call, &leg.role);
+        let has_words = told.is_some_and(|told| told.before != client);
+        let is_needed = has_words || !overheard.is_empty();
+        let is_of_house = match leg.transport_role() {
+            LegRole::Caller => call.from.extension.is_some(),
+            LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
+            LegRole::Trunk(..) => false,
+        };
+        let is_clear = is_needed || !call.is_multiparty();
+        let other = call.peers(leg.id).next().filter(|_| is_clear);
+        let other = other.or_else(|| call.consult_peer(leg.id));
+        let other = other.or_else(|| rung_for(call, leg));
+        let is_there = |one: &&LegRow| one.is_live() && !one.is_monitor() && one.id != leg.id;
+        let other = other.or_else(|| call.legs.iter().find(is_there).filter(|_| is_needed));
+        let other = other.filter(|_| is_of_house)?;
+        let party = self.party_shown(call, other);
+        let customer = customer_as(call, &party);
+        // A number outside stays as it was dialled: phones keep it to dial it again.
+        let is_outside = matches!(other.role, LegRole::Trunk(..));
+        let is_dialled = is_outside && call.transfers.is_empty() && call.is_served_leg(leg);
+        if is_dialled && customer.is_none() && !is_needed {
+            return None;
+        }
+        let number = if is_dialled { &call.to } else { &party.number };
+        Some(PresentedParty {
+            shown: PresentedCallerId {
+                number: number.clone(),
+                display: self.display_name(call, &party),
+                hidden: party.hidden,
+            },
+            customer,
+            before: format!("{overheard}{client}"),
+        })
+    }
+
+    /// The party of which another node has told the phone of a leg, before this node took the leg
+    /// up. `None` if the phone may not know it: it talks with nobody, or has only just begun to.
+    pub fn connected_party_before_resume(
+        &self,
+        call: &CallRow,
+        leg: &LegRow,
+    ) -> Option<PresentedParty> {
+        let is_old = |at: TimeMs| self.meta.now.since(at) >= limits::PARTY_KNOWN_MS;
+        let talks = |one: &Segment| one.to.is_none() && one.is_talk() && is_old(one.from);
+        // In a talk that has moved to another phone, the new phone has only just answered.
+        let is_known = leg.answered_at.is_some_and(is_old) && call.segments.iter().any(talks);
+        let is_known = is_known && call.peers(leg.id).next().is_some();
+        is_known.then(|| self.connected_party(call, leg)).flatten()
+    }
+
+    /// The party that phones ring for and queues serve, as phones show it.
+    pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
+        // A party that is asked first sees the one that asks.
+        let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
+        let first = asks.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
+        first.map_or_else(|| call.from.clone(), |leg| self.party_shown(call, leg))
+    }
+
+    /// The party at the far end of a leg, as phones show it.
+    fn party_shown(&self, call: &CallRow, leg: &LegRow) -> Caller {
+        let is_outside = matches!(leg.role, LegRole::Trunk(..));
+        let forwarded = leg.forwarded.as_ref().filter(|_| is_outside);
+        let last = forwarded.and_then(|forwarded| forwarded.forwarders().pop());
+        match last {
+            Some(last) => Caller {
+                hidden: leg.hidden,
+                ..Caller::from_extension(last.by)
+            },
+            None => self.party_at(call, leg),
+        }
+    }
+
+    /// The external caller of a call that is forwarded or routed out over a trunk with
+    /// `forwarded_caller_id = "original"`. A withheld number stays withheld.
+    pub(crate) fn original_caller(
+        &self,
+        call: &CallRow,
+        role: &LegRole,
+    ) -> Option<PresentedCallerId> {
+        let LegRole::Trunk(name, _) = role else {
+            return None;
+        };
+        let trunk = self.site(&call.tenant)?.trunks.get(name)?;
+        let leg = call
+            .legs
+            .iter()
+            .rev()
+            .find(|leg| leg.transport_role() == role)?;
+        let is_forwarded =
+            leg.forwarded.is_some() || leg.external.is_some() || call.outside.is_some();
+        let is_inbound =
+            call.from.trunk.is_some() && call.callback.is_none() && call.emergency.is_none();
+        if !trunk.forwards_original_caller
+            || !is_forwarded
+            || !is_inbound
+            || failed_verification(&call.data.variables)
+        {
+            return None;
+        }
+        let from = self.served_party(call);
+        Some(PresentedCallerId {
+            number: from.e164?.to_string(),
+            display: String::new(),
+            hidden: from.hidden,
+        })
+    }
+
+    /// The caller's number and name as the far end of this leg is shown them.
+    pub fn presented_caller_id(&self, call: &CallRow, role: &LegRole) -> PresentedCallerId {
+        let dials = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
+        let beyond = matches!(role, LegRole::Trunk(..));
+        let from = if beyond {
+            self.served_party(call)
+        } else {
+            self.presented_served_party(call)
+        };
+        // The customer of a callback sees the number that was dialled in the first call.
+        let own = if dials { &call.to } else { &from.number };
+        // Beyond a trunk, a forwarded call shows the extension that forwards: carriers refuse
+        // numbers that are not the customer's.
+        let leg = call
+            .legs
+            .iter()
+            .rev()
+            .find(|leg| leg.transport_role() == role);
+        let forwarder = leg.and_then(|leg| leg.forwarded.as_ref());
+        let forwarder = forwarder.map(|forwarded| forwarded.by.to_string());
+        let own = forwarder.as_ref().filter(|_| beyond).unwrap_or(own);
+        // The emergency service is told who calls, even if the caller asked to be hidden.
+        let shown = dials || call.emergency.is_some() || forwarder.is_some() && beyond;
+        let hidden = from.hidden && !shown;
+        let LegRole::Trunk(name, _) = role else {
+            let display = if dials {
+                self.dialled_display_name(call)
+            } else {
+                self.display_name(call, &from)
+            };
+            return PresentedCallerId {
+                number: own.clone(),
+                display,
+                hidden,
+            };
+        };
+        let site = self.site(&call.tenant);
+        if call.emergency.is_some()
+            && let Some(number) =
+                site.and_then(|site| site.emergency_caller_id(from.extension.as_ref()?))
+        {
+            return PresentedCallerId {
+                number: number.clone(),
+                ..PresentedCallerId::default()
+            };
+        }
+        let trunk = site.and_then(|site| Some((site, site.trunks.get(name)?)));
+        if let Some(original) = self.original_caller(call, role) {
+            return original;
+        }
+        // A rule that changes numbers is made for those of the house. For a caller from outside whom
+        // the site sends out again, the far end is shown the number that was dialled.
+        let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
+        let is_routed = call.outside.is_some() || leg.is_some_and(|leg| leg.external.is_some());
+        let is_foreign = is_routed && from.e164.is_some() && forwarder.is_none();
+        let own = if is_changed && is_foreign {
+            &call.to
+        } else {
+            own
+        };
+        let task = call
+            .task
+            .as_ref()
+            .filter(|_| call.transfers.is_empty() && forwarder.is_none());
+        let campaign = task.and_then(|task| site?.campaign(&task.campaign));
+        let of_campaign = campaign.and_then(|spec| spec.caller_id.clone());
+        let of_campaign = of_campaign.or_else(|| site?.fax_caller_id(&call.fax()?.line).cloned());
+        let normal = match trunk {
+            Some((site, spec)) => site.outbound_caller_id(spec, own),
+            None => own.clone(),
+        };
+        // A campaign's callee cannot call a bare extension back.
+        let is_bare = call.from.extension.is_some() && normal == call.from.number;
+        let callback = campaign
+            .filter(|_| is_bare && self.has_level(3))
+            .and_then(|spec| site?.campaign_callback_number(spec).cloned());
+        let chosen = call
+            .caller_id
+            .filter(|_| forwarder.is_none())
+            .map(|number| number.to_string());
+        PresentedCallerId {
+            number: chosen.or(of_campaign).or(callback).unwrap_or(normal),
+            // Names stay in the house.
+            display: String::new(),
+            hidden,
+        }
+    }
+}
+
+/// The customer of a call, if this party is the customer.
+fn customer_as(call: &CallRow, party: &Caller) -> Option<CustomerId> {
+    let trunk = party.trunk.as_ref();
+    // A device of an agent without an extension has a trunk without a name.
+    let is_outside = trunk.is_some_and(|trunk| !trunk.as_str().is_empty());
+    let is_customer = is_outside && party.extension.is_none() && !party.hidden;
+    call.customer.clone().filter(|_| is_customer)
+}
+
+/// The party that rings for the one at this leg; `None` if several do.
+fn rung_for<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
+    let rings =
+        |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
+    let waits = match call.consulting_leg() {
+        Some(asks) => asks == leg.id,
+        None => call.is_served_leg(leg),
+    };
+    let waits = waits && call.is_ringing();
+    let mut rung = call.legs.iter().filter(rings);
+    let first = rung.next().filter(|_| waits)?;
+    rung.all(|one| one.role == first.role).then_some(first)
+}

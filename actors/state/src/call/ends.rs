@@ -1,0 +1,95 @@
+//! The two ends of a call as lists name them. The caller and the dialled number of a row never change, but
+//! a party may have left: it has passed the other one on, or somebody else has answered for it.
+
+use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
+use strowger_model::ids::Extension;
+use strowger_model::pbx::transfer::TransferProgress;
+
+use crate::State;
+
+/// The party at one end of a call, or the place for which the other end waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CallEndpoint {
+    /// Its number, or the name of a queue.
+    pub number: String,
+    /// The name of its extension, or the one that came with the call; may be empty.
+    pub name: String,
+    /// The customer of the call is this party, if the call has one.
+    pub is_customer: bool,
+    /// It has answered.
+    pub talks: bool,
+}
+
+/// The ends of a call at which somebody else is than when the call began.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ChangedEndpoints {
+    /// The party in the place of the caller.
+    pub from: Option<CallEndpoint>,
+    /// The party in the place of the one that was dialled.
+    pub to: Option<CallEndpoint>,
+}
+
+impl State {
+    /// The parties that are in a call now instead of its caller and of the dialled party.
+    pub fn changed_endpoints(&self, call: &CallRow) -> ChangedEndpoints {
+        let Some(first) = call.caller() else {
+            return ChangedEndpoints::default();
+        };
+        // The other end of a conference room is the room.
+        let peer = call.peers(first.id).find(|_| call.room().is_none());
+        let other = peer.or_else(|| call.leg(call.consulting_leg()?));
+        if other.is_none() && call.last_effective_transfer().is_none() {
+            return ChangedEndpoints::default();
+        }
+        let is_agent = matches!(first.role, LegRole::Agent(_));
+        let was_called = !call.is_origin(first) && (is_agent || call.is_dialled(first));
+        let is_turned = was_called || other.is_some_and(|other| call.is_origin(other));
+        let (from, to) = if is_turned {
+            (other, Some(first))
+        } else {
+            (Some(first), other)
+        };
+        let changed = |leg: Option<&LegRow>, is_same: fn(&CallRow, &LegRow) -> bool| match leg {
+            Some(leg) => (!is_same(call, leg)).then(|| self.endpoint_at(call, leg)),
+            None => self.awaited_end(call),
+        };
+        ChangedEndpoints {
+            from: changed(from, CallRow::is_origin),
+            to: changed(to, CallRow::is_dialled),
+        }
+    }
+
+    /// The party at the far end of a leg.
+    pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {
+        let is_outside = |leg: &&LegRow| match leg.role {
+            LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),
+            LegRole::Trunk(..) => leg.answered_at.is_some() && leg.external.is_none(),
+            LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
+        };
+        let outside = call.legs.iter().filter(is_outside);
+        let party = self.party_at(call, leg);
+        CallEndpoint {
+            name: self.display_name(call, &party),
+            number: party.number,
+            is_customer: outside.map(|one| one.id).min() == Some(leg.id),
+            talks: leg.answered_at.is_some(),
+        }
+    }
+
+    /// Where a party that was passed on waits, or whose phones ring for it.
+    fn awaited_end(&self, call: &CallRow) -> Option<CallEndpoint> {
+        let last = call.last_effective_transfer()?;
+        let visit = call.visit.as_ref().filter(|_| call.is_waiting());
+        let number = match (visit, last.progress) {
+            (Some(visit), _) => visit.queue.as_str(),
+            (None, TransferProgress::Returns(_)) => last.by.as_str(),
+            (None, TransferProgress::Rings | TransferProgress::Over(_)) => last.to.as_str(),
+        };
+        Some(CallEndpoint {
+            number: number.to_owned(),
+            name: self.display_name(call, &Caller::from_extension(Extension::from(number))),
+            is_customer: false,
+            talks: false,
+        })
+    }
+}

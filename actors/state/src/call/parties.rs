@@ -1,0 +1,90 @@
+//! The parties of a call: the one that is served, and the one at the far end of each leg.
+
+use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
+use strowger_model::ids::{CallId, Extension, TenantId, TenantKey, TrunkName};
+
+use crate::State;
+
+impl State {
+    /// The party at the far end of a leg, with its rights to dial.
+    pub fn party_at(&self, call: &CallRow, leg: &LegRow) -> Caller {
+        let over = |number: &str, trunk: TrunkName| Caller {
+            number: number.to_owned(),
+            display: String::new(),
+            extension: None,
+            trunk: Some(trunk),
+            e164: number.parse().ok(),
+            hidden: leg.hidden,
+        };
+        match &leg.role {
+            LegRole::Caller => call.from.clone(),
+            LegRole::Extension(extension) | LegRole::Supervisor(extension) => Caller {
+                hidden: leg.hidden,
+                ..Caller::from_extension(extension.clone())
+            },
+            LegRole::Trunk(trunk, number) => {
+                // A campaign dials national numbers without their country code.
+                let is_callee = call.from.extension.is_none() && call.is_caller_leg(leg);
+                let listed = call
+                    .task
+                    .as_ref()
+                    .filter(|_| is_callee)
+                    .map(|task| task.number);
+                let party = over(number, trunk.clone());
+                Caller {
+                    e164: party.e164.or(listed).or_else(|| {
+                        call.customer_first
+                            .as_ref()?
+                            .number
+                            .filter(|_| call.is_customer_leg(leg))
+                    }),
+                    ..party
+                }
+            }
+            LegRole::Agent(agent) => {
+                let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
+                match row.and_then(|row| row.extension.clone()) {
+                    Some(extension) => Caller::from_extension(extension),
+                    // A device without an extension reaches what a trunk reaches: the house.
+                    None => over(agent.as_str(), TrunkName::from("")),
+                }
+            }
+        }
+    }
+
+    /// The party that phones ring for and queues serve.
+    pub fn served_party(&self, call: &CallRow) -> Caller {
+        let first = call.caller().filter(|leg| call.is_served_leg(leg));
+        first.map_or_else(|| call.from.clone(), |leg| self.party_at(call, leg))
+    }
+
+    /// True for an extension that is a device known by its address alone.
+    pub fn is_fixed_device(&self, key: &TenantKey<Extension>) -> bool {
+        let site = self.site(&key.0);
+        let spec = site.and_then(|site| site.extensions.get(&key.1));
+        spec.is_some_and(|spec| spec.contact.is_some())
+    }
+
+    /// The extension of a party, if it stands for one person. A fixed device may be another exchange with many.
+    pub fn personal_extension(&self, tenant: &TenantId, party: &Caller) -> Option<Extension> {
+        let key = (tenant.clone(), party.extension.clone()?);
+        (!self.is_fixed_device(&key)).then_some(key.1)
+    }
+
+    /// True if the first party of a call can be sent to a menu, flow or mailbox. An agent cannot: it may
+    /// lead to a queue, and agents do not wait for agents.
+    pub fn can_enter_ivr(&self, id: CallId) -> bool {
+        let first = self.calls.get(&id).and_then(CallRow::caller);
+        first.is_some_and(|first| !matches!(first.role, LegRole::Agent(_)))
+    }
+}
+
+/// The number of a party as look-ups get it: with country code, or an extension. `None` if it is not proven, or the
+/// party hides it.
+pub fn lookup_number(party: Caller) -> Option<String> {
+    if !party.is_authenticated() || party.hidden {
+        return None;
+    }
+    let extension = party.extension.map(|extension| extension.to_string());
+    party.e164.map(|number| number.to_string()).or(extension)
+}

@@ -1,0 +1,217 @@
+//! The invariants of the state, written once: tests ask after every entry, the running
+//! daemon at intervals.
+
+use strowger_model::acd::agent::{AgentActivity, AgentState};
+use strowger_model::acd::callback::{CallbackIndex, CallbackState};
+use strowger_model::call::stage::Stage;
+use strowger_model::call::{DesiredLegState, LegRole};
+
+use crate::State;
+
+impl State {
+    /// Checks the invariants; returns what is broken, in words.
+    pub fn check_invariants(&self) -> Vec<String> {
+        let mut broken = Vec::new();
+        for agent in self.agents.values() {
+            let (call, offered) = match &agent.activity {
+                AgentActivity::Offered(call) => (call, true),
+                AgentActivity::Talking(call) => (call, false),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => continue,
+            };
+            let Some(row) = self.calls.get(call) else {
+                broken.push(format!("agent {} is at {call}, which is over", agent.id));
+                continue;
+            };
+            let at_him = row.legs.iter().any(|leg| {
+                leg.is_live() && leg.role == strowger_model::call::LegRole::Agent(agent.id.clone())
+            });
+            let dials = matches!(row.stage, Stage::Dialling { .. });
+            if !at_him && !dials {
+                broken.push(format!("agent {} is at {call} without a leg", agent.id));
+            }
+            if !offered && row.is_waiting() && !row.was_transferred_by(&agent.id) {
+                broken.push(format!("agent {} talks to {call}, which waits", agent.id));
+            }
+        }
+        broken.extend(self.check_stats());
+        for call in self.calls.values() {
+            if !self.nodes.get(&call.owner).is_some_and(|node| node.up) {
+                broken.push(format!(
+                    "{} belongs to {}, which is down",
+                    call.id, call.owner
+                ));
+            }
+            let row = self.addresses.get(&call.address);
+            let anchored = row.is_some_and(|row| {
+                row.holder == Some(call.owner) && row.epoch == call.address_epoch
+            });
+            if !anchored {
+                broken.push(format!(
+                    "{} is at an address its owner does not hold",
+                    call.id
+                ));
+            }
+            // A call that a program began may find no phone to ring after a takeover. It ends at its deadline.
+            let had_caller = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
+            let may_be_empty = call.moved && call.stage == Stage::Clearing && !had_caller;
+            if call.legs.iter().all(|leg| !leg.is_live()) && !may_be_empty {
+                broken.push(format!("{} has no live leg", call.id));
+            }
+            if let Some(who) = call.stage.view().missing_party(call) {
+                broken.push(format!("{} goes on without its {who}", call.id));
+            }
+            let is_leaving =
+                |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
+            if call.recorded && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving))
+            {
+                broken.push(format!("{} is recorded and goes on", call.id));
+            }
+            if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {
+                broken.push(format!("{} waits without a place", call.id));
+            }
+        }
+        for row in self.addresses.values() {
+            if row
+                .holder
+                .is_some_and(|holder| row.barred.contains_key(&holder))
+            {
+                broken.push(format!("{} is held by a node that cannot", row.address));
+            }
+            if let Some(lead) = row.follows
+                && row.holder.is_some()
+                && row.holder != self.holder(lead)
+            {
+                broken.push(format!("{} is not where {lead} is", row.address));
+            }
+        }
+        self.check_channels(&mut broken);
+        self.check_outbound_calls(&mut broken);
+        self.check_bills(&mut broken);
+        if self.watched != self.build_watcher_index() {
+            broken.push(String::from("the watched extensions differ from the rows"));
+        }
+        self.check_indexes(&mut broken);
+        self.check_saved_positions(&mut broken);
+        self.check_callbacks(&mut broken);
+        self.check_offers(&mut broken);
+        self.check_conversations(&mut broken);
+        self.check_times(&mut broken);
+        if self.dispatch != self.derived_dispatch() {
+            broken.push(String::from("the pools differ from the rows"));
+        }
+        broken
+    }
+
+    /// A callback being dialled or offered and the call that does so name each other.
+    fn check_callbacks(&self, broken: &mut Vec<String>) {
+        for row in self.callbacks.values() {
+            let (Some(id), Some(agent)) = (row.state.call(), row.state.agent()) else {
+                continue;
+            };
+            let key = (row.tenant.clone(), agent.clone());
+            let agent = self.agents.get(&key).map(|agent| &agent.activity);
+            let (offered, talks) = (AgentActivity::Offered(id), AgentActivity::Talking(id));
+            let stage = self.calls.get(&id).map(|call| &call.stage);
+            let kept = match (&row.state, stage) {
+                (CallbackState::Offered { .. }, Some(Stage::Offering(offering))) => {
+                    offering.agent == key.1 && agent == Some(&offered)
+                }
+                (CallbackState::Dialling { .. }, Some(Stage::Dialling(dialling))) => {
+                    let near = dialling.near.is_some();
+                    agent == Some(if near { &talks } else { &offered })
+                }
+                (CallbackState::Offered { .. }, Some(Stage::VoicemailPreview(hearing))) => {
+                    hearing.agent == key.1 && agent == Some(&talks)
+                }
+                _ => false,
+            };
+            if !kept {
+                broken.push(format!("callback {} has no call of its own", row.id));
+            }
+        }
+        for row in self.messages.values().filter(|row| row.is_unscreened) {
+            let deadline = strowger_model::deadline::Deadline::Voicemail(row.id);
+            if !self.deadlines.iter().any(|(_, due)| *due == deadline) {
+                broken.push(format!("unscreened voicemail {} has no deadline", row.id));
+            }
+        }
+        if self.callback_index != CallbackIndex::from_rows(self.callbacks.values()) {
+            broken.push(String::from("the callbacks of queues differ from the rows"));
+        }
+        for call in self.calls.values() {
+            let origin = call.callback.and_then(|origin| self.callbacks.get(&origin));
+            let own = origin.is_some_and(|row| row.state.call() == Some(call.id));
+            let (begun, offering) = match &call.stage {
+                Stage::Dialling(dialling) => {
+                    let live = dialling.near.is_none_or(|near| {
+                        let leg = call.leg(near);
+                        leg.is_some_and(|leg| leg.is_live() && leg.want == DesiredLegState::Answer)
+                    });
+                    (live, false)
+                }
+                Stage::Offering { .. } | Stage::VoicemailPreview { .. } => (false, true),
+                _ => (false, false),
+            };
+            if (begun || offering) != own || begun && call.attempt == 0 {
+                broken.push(format!("{} dials for no callback", call.id));
+            }
+            let customers = call
+                .legs
+                .iter()
+                .filter(|leg| matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)));
+            if offering && (call.attempt > 0 || customers.count() > 0) {
+                broken.push(format!("{} dials before the agent has answered", call.id));
+            }
+        }
+    }
+
+    /// An offer and the agent it is made to name each other; several are one choice.
+    fn check_offers(&self, broken: &mut Vec<String>) {
+        for call in self.calls.values() {
+            let Some(visit) = &call.visit else { continue };
+            // Offers of ring-all are one choice and end together; the strategy of the queue
+            // may have changed since.
+            let until = visit.offers.first().map(|offer| offer.until);
+            if visit.offers.iter().any(|offer| Some(offer.until) != until) {
+                broken.push(format!("{} is offered to several agents", call.id));
+            }
+            if !visit.offers.is_empty() && !call.is_waiting() {
+                broken.push(format!("{} is offered and does not wait", call.id));
+            }
+            for offer in &visit.offers {
+                let key = (call.tenant.clone(), offer.agent.clone());
+                let agent = self.agents.get(&key);
+                if !agent.is_some_and(|agent| agent.activity == AgentActivity::Offered(call.id)) {
+                    broken.push(format!("{} is not at {}", offer.agent, call.id));
+                }
+            }
+        }
+        // No caller may seek an agent while a suitable one is ready.
+        for (call, seeker) in self.dispatch.routing_requests() {
+            let pool = match &seeker.search {
+                strowger_model::acd::dispatch::AgentSearch::Pool(pool) => self.dispatch.pool(*pool),
+                strowger_model::acd::dispatch::AgentSearch::Agent(_) => None,
+            };
+            if let Some(pool) = pool
+                && let Some(agent) = self.eligible_agents(pool, call).next()
+            {
+                broken.push(format!("{call} waits while {agent} is ready"));
+            }
+        }
+    }
+
+    /// The times of an agent's states add up to the time at work.
+    fn check_times(&self, broken: &mut Vec<String>) {
+        let now = self.meta.now;
+        for agent in self.agents.values() {
+            let sum: u64 = agent.times_at(now).iter().sum();
+            if sum != agent.work_ms_at(now) {
+                broken.push(format!("the times of agent {} do not add up", agent.id));
+            }
+            let out = agent.shown == AgentState::SignedOut;
+            if out == agent.at_work_since.is_some() {
+                broken.push(format!("agent {} is at work and signed out", agent.id));
+            }
+        }
+    }
+}

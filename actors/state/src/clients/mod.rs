@@ -1,0 +1,4 @@
+//! Clients: queries of the state.
+
+mod attribution;
+mod quotas;

@@ -1,0 +1,143 @@
+//! Where addresses and calls would move if a node failed.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use strowger_model::call::{CallRow, LegRow};
+use strowger_model::cluster::address::AddressRow;
+use strowger_model::cluster::calls::Anchor;
+use strowger_model::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_model::cluster::placement::Placement;
+use strowger_model::ids::{CallId, NodeId};
+use strowger_model::limits;
+use strowger_model::site::FailoverMode;
+
+use crate::State;
+
+/// The addresses without a holder, in the order in which they get one.
+pub fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
+    let rows = addresses.values().filter(|row| row.holder.is_none());
+    let mut rows: Vec<(u32, IpAddr)> = rows.map(|row| (row.place, row.address)).collect();
+    rows.sort_unstable();
+    rows.into_iter().map(|(_, address)| address).collect()
+}
+
+impl State {
+    /// The calls that `heir` would get if `node` were declared down now, and where each would go on.
+    /// This decides nothing: it lets a node get ready while the others still find out.
+    pub fn failover_plan(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
+        let addresses = self.addresses_without(node);
+        let anchor = |call: &CallRow| {
+            if self.leaves_address(call) {
+                return self.anchor_elsewhere(call.id, node);
+            }
+            let row = addresses.get(&call.address)?;
+            Some((row.address, row.epoch, row.holder?))
+        };
+        let calls = self.calls_of(node).filter(|call| self.can_go_on(call));
+        let calls = calls.filter_map(|call| Some((call.id, anchor(call)?)));
+        calls.filter(|(_, (.., holder))| *holder == heir).collect()
+    }
+
+    /// The addresses as `State::assign_addresses` would leave them after the death of a node.
+    fn addresses_without(&self, node: NodeId) -> BTreeMap<IpAddr, AddressRow> {
+        let (mut nodes, mut addresses) = ((*self.nodes).clone(), (*self.addresses).clone());
+        if let Some(failed) = nodes.get_mut(&node) {
+            (failed.up, failed.since) = (false, self.meta.now);
+        }
+        for row in addresses.values_mut() {
+            row.holder.take_if(|holder| *holder == node);
+        }
+        for address in unheld(&addresses) {
+            let row = addresses.get(&address);
+            let placement = Placement {
+                nodes: &nodes,
+                addresses: &addresses,
+                ..self.placement()
+            };
+            let holder = row.and_then(|row| placement.next_holder(row));
+            if let Some(row) = addresses.get_mut(&address).filter(|_| holder.is_some()) {
+                (row.holder, row.epoch) = (holder, row.epoch + 1);
+            }
+        }
+        addresses
+    }
+
+    /// True for calls that go on at another address when their node dies or is drained,
+    /// because the nodes cannot have each other's.
+    pub fn leaves_address(&self, call: &CallRow) -> bool {
+        let site = self.site(&call.tenant);
+        site.is_some_and(|site| site.takeover == FailoverMode::Reinvite)
+    }
+
+    /// True when a site says that nodes may be unable to have this address.
+    pub fn may_be_barred(&self, address: IpAddr) -> bool {
+        let mut sites = self.sites.values().map(|row| &row.site);
+        sites.any(|site| {
+            site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address)
+        })
+    }
+
+    /// True if far ends surely reach a node at this address. Where nodes cannot have each other's
+    /// addresses, the next holder of a dead node's address says within seconds that it cannot have it.
+    pub fn is_address_reachable(&self, address: IpAddr) -> bool {
+        let row = self.addresses.get(&address);
+        let row = row.filter(|row| row.holder.is_some() && row.trouble.is_none());
+        row.is_some_and(|row| {
+            !self.may_be_barred(address)
+                || self.meta.now.since(row.lost_at) >= limits::ADDRESS_SETTLED_MS
+        })
+    }
+
+    /// An address that another node than this one holds, which is up and stays: for each call
+    /// always the same, and for many calls each in turn.
+    pub fn anchor_elsewhere(&self, id: CallId, than: NodeId) -> Option<Anchor> {
+        let other = |holder: &NodeId| self.nodes.get(holder).filter(|_| *holder != than);
+        let held = self.addresses.values().filter(|row| row.follows.is_none());
+        let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
+        let up = |(.., holder): &Anchor| other(holder).is_some_and(|node| node.up);
+        let mut held: Vec<Anchor> = held.filter(up).collect();
+        let stays = |(.., holder): &Anchor| other(holder).is_some_and(|node| !node.is_leaving());
+        // If the owner is dead, a draining node is better than none.
+        let dead = !self.nodes.get(&than).is_some_and(|node| node.up);
+        if !dead || held.iter().any(stays) {
+            held.retain(stays);
+        }
+        // The rest of a failed node's zone may be dead too.
+        let is_draining = !dead && self.nodes.get(&than).is_some_and(|node| node.is_leaving());
+        let is_remote = |(.., holder): &Anchor| self.in_different_zones(*holder, than);
+        if !is_draining && held.iter().any(is_remote) {
+            held.retain(is_remote);
+        }
+        if self.has_several_networks() {
+            let complete = self.outbound_anchors();
+            let is_complete = |anchor: &Anchor| complete.iter().any(|row| row.address == anchor.0);
+            if held.iter().any(is_complete) {
+                held.retain(is_complete);
+            }
+        }
+        let turn = usize::try_from(id.index() + u64::from(id.n())).unwrap_or(0);
+        held.get(turn.checked_rem(held.len())?).copied()
+    }
+
+    /// The node that tells the far end of an orphaned leg that its call is over, and the address
+    /// from which it does.
+    pub fn orphaned_leg_owner(&self, row: &OrphanedLegRow) -> Option<(NodeId, IpAddr)> {
+        if let Some(call) = self.calls.get(&row.call) {
+            // The owner rings the same parties anew, and first ends the old ringing.
+            return Some((call.owner, call.address));
+        }
+        let holder = self.holder(row.address);
+        let holder = holder.map(|holder| (holder, row.address));
+        holder.or_else(|| {
+            let (address, _, holder) = self.anchor_elsewhere(row.call, NodeId::default())?;
+            Some((holder, address))
+        })
+    }
+
+    /// True when another node, or another incarnation of its own, can go on with a call.
+    pub fn can_go_on(&self, call: &CallRow) -> bool {
+        let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_originating();
+        caller && call.stage.view().survives_failover(call)
+    }
+}

@@ -1,0 +1,121 @@
+//! Validation of service addresses against the nodes' networks, and disk quorum.
+
+use std::net::IpAddr;
+
+use strowger_model::cluster::host::DiskStatus;
+use strowger_model::limits;
+use strowger_model::site::{FailoverMode, Site};
+
+use crate::State;
+
+impl State {
+    /// True while a majority of the nodes has room for new work on its disk. Every node writes
+    /// all of it, so without a majority the exchange would come to a stand.
+    pub fn has_disk_quorum(&self) -> bool {
+        let full = |disk: DiskStatus| disk == DiskStatus::Full;
+        let full = self.nodes.values().filter(|node| full(node.host.disk));
+        full.count() * 2 < self.nodes.len().max(1)
+    }
+
+    /// Why a site may not name one of its service addresses, in words.
+    pub fn site_address_error(&self, site: &Site) -> Option<String> {
+        let mut named = site.service_addresses.iter();
+        named.find_map(|address| self.address_error_in(site, *address))
+    }
+
+    /// Why this site may not name this service address, routed or not.
+    pub fn address_error_in(&self, site: &Site, address: IpAddr) -> Option<String> {
+        if !site.is_routed(address) {
+            return self.service_address_error(address, site.takeover);
+        }
+        self.nodes.values().find_map(|node| {
+            if node.address == address {
+                return Some(format!("{address} is routed, but is {}'s own address", node.id));
+            }
+            let subnet = node.host.networks.iter().find(|network| network.contains(&address))?;
+            Some(format!(
+                "{address} is routed, but is in the subnet {} of {}, whose hosts would bypass the router",
+                subnet.trunc(),
+                node.id
+            ))
+        })
+    }
+
+    /// Why a site may not name this service address, in words.
+    pub fn service_address_error(&self, address: IpAddr, takeover: FailoverMode) -> Option<String> {
+        if self.is_everybodys(address) {
+            return None;
+        }
+        if let Some(why) = self.of_no_machine(address) {
+            return Some(why);
+        }
+        let owner = self.nodes.values().find(|node| node.address == address);
+        if let (Some(owner), FailoverMode::Address) = (owner, takeover) {
+            return Some(format!(
+                "{address} is the own address of {}; a service address moves between the nodes, \
+                 so it must be one that no machine has",
+                owner.id
+            ));
+        }
+        let networks = || self.nodes.values().flat_map(|node| &node.host.networks);
+        // This can only be judged once every node that is up has reported its networks.
+        let mut up = self.nodes.values().filter(|node| node.up);
+        let told = up.all(|node| !node.host.networks.is_empty());
+        if !told || networks().count() == 0 || networks().any(|network| network.contains(&address))
+        {
+            return None;
+        }
+        let mut known: Vec<String> = networks().map(|one| one.trunc().to_string()).collect();
+        known.sort_unstable();
+        known.dedup();
+        known.truncate(limits::NETWORKS_PER_NODE);
+        Some(format!(
+            "{address} lies in no network of the nodes ({})",
+            known.join(", ")
+        ))
+    }
+
+    /// Why no machine can have this address, in words: in a network of the nodes it stands for the
+    /// network itself, or for all of its machines.
+    fn of_no_machine(&self, address: IpAddr) -> Option<String> {
+        let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
+        networks.find_map(|network| {
+            // The two addresses of a /31 are those of machines (RFC 3021).
+            let has_both = network.prefix_len() + 1 < network.max_prefix_len();
+            let what = if !has_both || address.is_ipv6() {
+                return None;
+            } else if address == network.network() {
+                "the address of the network"
+            } else if address == network.broadcast() {
+                "the broadcast address of the network"
+            } else {
+                return None;
+            };
+            let network = network.trunc();
+            Some(format!(
+                "{address} is {what} {network}, which no machine can have"
+            ))
+        })
+    }
+
+    /// True for 127.0.0.0/8: every machine has all of it, unless it is used on a wire.
+    fn is_everybodys(&self, address: IpAddr) -> bool {
+        let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
+        address.is_loopback() && !networks.any(|network| network.contains(&address))
+    }
+
+    /// Why no node may have this address as its own, in words: it is a service address, which
+    /// another machine has or will have.
+    pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
+        let moves = |site: &Site| {
+            site.takeover == FailoverMode::Address && site.service_addresses.contains(&address)
+        };
+        let taken = !self.is_everybodys(address) && self.sites.values().any(|row| moves(&row.site));
+        taken.then(|| {
+            format!(
+                "{address} is a service address of the exchange and cannot be a node's own; \
+                 give the node another address, or take this one out of the site"
+            )
+        })
+    }
+}

@@ -1,0 +1,68 @@
+//! Cluster: queries of the state.
+
+pub mod failover;
+mod hosts;
+mod networks;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use strowger_model::call::CallRow;
+use strowger_model::cluster::address::NodeRow;
+use strowger_model::cluster::placement::Placement;
+use strowger_model::ids::NodeId;
+
+use crate::State;
+
+impl State {
+    /// The current inputs of address placement.
+    pub fn placement(&self) -> Placement<'_> {
+        let zones = self.first_site().map(|row| &row.site.preferred_zones);
+        Placement {
+            nodes: &self.nodes,
+            addresses: &self.addresses,
+            preferred_zones: zones.filter(|zones| !zones.is_empty()),
+            weighs_groups: self.has_level(3),
+            now: self.meta.now,
+        }
+    }
+
+    /// The zone of a node, if it has one.
+    pub fn node_zone(&self, node: NodeId) -> Option<&str> {
+        self.nodes.get(&node)?.zone()
+    }
+
+    /// True if both nodes have a zone, and not the same.
+    pub fn in_different_zones(&self, one: NodeId, other: NodeId) -> bool {
+        let zones = self.node_zone(one).zip(self.node_zone(other));
+        zones.is_some_and(|(one, other)| one != other)
+    }
+
+    /// The zones with a node that is not a witness, whether up or down.
+    pub fn serving_zones(&self) -> BTreeSet<&str> {
+        let servers = self.nodes.values().filter(|node| !node.witness);
+        servers.filter_map(NodeRow::zone).collect()
+    }
+
+    /// The calls that keep an address from failing back.
+    pub fn failback_blockers(&self, address: IpAddr) -> impl Iterator<Item = &CallRow> {
+        self.live_calls_at(address).filter(|call| {
+            // A call with legs at two addresses needs both on one node; re-INVITEs would not reach every phone.
+            let is_split = call
+                .legs
+                .iter()
+                .any(|leg| leg.is_live() && leg.address.is_some());
+            !self.can_go_on(call) || call.emergency.is_some() || is_split
+        })
+    }
+
+    pub fn live_calls_at(&self, address: IpAddr) -> impl Iterator<Item = &CallRow> {
+        let calls = self.calls.values();
+        calls.filter(move |call| self.moves_call(address, call) && !call.is_over())
+    }
+
+    /// The feature level every node reads, dead ones included: they may come back.
+    pub fn supported_level(&self) -> Option<u32> {
+        self.nodes.values().map(|node| node.level).min()
+    }
+}

@@ -1,0 +1,230 @@
+//! Queries about waiting conversations, and the agents who can take them.
+
+use std::collections::BTreeSet;
+
+use strowger_model::acd::agent::{AgentRow, AgentState};
+use strowger_model::acd::assignment::AgentRankFactors;
+use strowger_model::acd::dispatch::{AgentPool, Dispatch, PoolPresence, RoutingRequest};
+use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::conversation::index::ConversationIndex;
+use strowger_model::conversation::{ConversationPhase, ConversationRow, Medium};
+use strowger_model::ids::{AccountId, AgentId, QueueName, TenantId, TenantKey};
+use strowger_model::site::AccountSpec;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+use crate::acd::queues::priority_factors;
+
+impl State {
+    /// False if the channel requires a connected inbox, and the agent has none.
+    pub fn has_inbox_for(&self, agent: &AgentRow, medium: Medium) -> bool {
+        let spec = || self.site(&agent.tenant)?.agents.get(&agent.id);
+        medium != Medium::Chat
+            || !self.has_level(3)
+            || agent.inbox.is_connected
+            || agent.inbox.is_assumed
+            || spec().is_some_and(|spec| spec.assume_inbox)
+    }
+
+    /// The configuration of a channel account.
+    pub fn account_spec(&self, tenant: &TenantId, account: &AccountId) -> Option<&AccountSpec> {
+        self.site(tenant)?.accounts.get(account)
+    }
+
+    /// False outside an account's business hours.
+    pub fn account_is_open(&self, tenant: &TenantId, account: &AccountId) -> bool {
+        let hours = self
+            .account_spec(tenant, account)
+            .and_then(|spec| spec.hours.as_ref());
+        hours.is_none_or(|hours| self.is_open(tenant, hours))
+    }
+
+    /// True if an agent is at work who could get the account's conversations.
+    pub fn account_is_staffed(&self, tenant: &TenantId, account: &AccountId) -> bool {
+        let spec = self.account_spec(tenant, account);
+        spec.is_some_and(|spec| {
+            self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium())
+        })
+    }
+
+    /// The open conversations of an account.
+    pub fn open_conversations(&self, tenant: &TenantId, account: &AccountId) -> usize {
+        self.conversation_index
+            .open
+            .get(&(tenant.clone(), account.clone()))
+            .copied()
+            .unwrap_or(0)
+    }
+
+    /// When the oldest of a queue's waiting and offered web chats entered it.
+    pub fn chats_waiting_since(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
+        Some(self.conversation_index.chat_entries.get(queue)?.first()?.0)
+    }
+
+    /// A queue's waiting and offered conversations of one channel.
+    pub fn conversations_waiting(&self, queue: &TenantKey<QueueName>, medium: Medium) -> usize {
+        self.conversation_index
+            .lines
+            .get(&(queue.clone(), medium))
+            .map_or(0, WaitingLine::len)
+    }
+
+    /// The position of a conversation among them, from 1.
+    pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
+        let (visit, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
+        let claim = priority_factors(visit, self.queue_spec(&queue)?);
+        let line = self.conversation_index.lines.get(&(queue, row.medium()))?;
+        u64::try_from(line.count_ahead(visit.priority, &claim, self.meta.now) + 1).ok()
+    }
+
+    /// Why a conversation is not offered to anybody, as the API names it.
+    pub fn conversation_wait_reason(&self, row: &ConversationRow) -> Option<&'static str> {
+        if row.phase == ConversationPhase::Deferred {
+            return Some(if self.account_is_open(&row.tenant, &row.account) {
+                "no_queue"
+            } else {
+                "closed_hours"
+            });
+        }
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
+        let pool = self.conversation_pool(row)?;
+        let is_ready = |agent: &AgentId| {
+            self.lane_presence(&(row.tenant.clone(), agent.clone()), row.medium())
+                .is_some_and(|one| one.ready.is_some())
+        };
+        Some(match () {
+            () if visit.meant_until.is_some() => "kept",
+            () if pool
+                .ready
+                .iter()
+                .any(|(_, agent)| visit.missed_by(agent).is_some()) =>
+            {
+                "missed"
+            }
+            () if pool
+                .unfit
+                .iter()
+                .take(strowger_model::limits::EXPLAINED_AGENTS)
+                .any(is_ready) =>
+            {
+                "skills"
+            }
+            () if pool.working.is_empty() => "nobody_at_work",
+            () => "nobody_free",
+        })
+    }
+
+    pub fn conversation_pool(&self, row: &ConversationRow) -> Option<&AgentPool> {
+        let step = row.queue_entry().map_or(0, |visit| visit.step);
+        self.lane_pool(&(row.tenant.clone(), row.queue.clone()), row.medium(), step)
+    }
+
+    fn lane_pool(
+        &self,
+        queue: &TenantKey<QueueName>,
+        medium: Medium,
+        step: usize,
+    ) -> Option<&AgentPool> {
+        let lane = self.conversation_index.lanes.get(&medium)?;
+        lane.pool(lane.pool_of(queue, step)?)
+    }
+
+    pub fn lane_is_staffed(&self, queue: &TenantKey<QueueName>, medium: Medium) -> bool {
+        let steps = self.queue_spec(queue).map_or(0, |spec| spec.relax.len());
+        (0..=steps)
+            .filter_map(|step| self.lane_pool(queue, medium, step))
+            .any(|pool| !pool.working.is_empty())
+    }
+
+    /// True if only capacity limits an agent's offers. Conversations need no phone.
+    pub fn takes_conversations(&self, agent: &AgentRow) -> bool {
+        !agent.inbox.away
+            && matches!(
+                agent.voice_state(self.stored_phone_state(agent)),
+                AgentState::Ready | AgentState::NoPhone
+            )
+    }
+
+    /// An agent as a lane sees them; `None` unless at work on that channel.
+    pub fn lane_presence(&self, key: &TenantKey<AgentId>, medium: Medium) -> Option<PoolPresence> {
+        let (agent, spec) = (
+            self.agents.get(key)?,
+            self.site(&key.0)?.agents.get(&key.1)?,
+        );
+        let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
+        let working = agent.signed_in
+            && agent.paused.is_none()
+            && !inbox.away
+            && capacity > 0
+            && self.has_inbox_for(agent, medium);
+        let is_ready = working && inbox.load(medium) < capacity && self.takes_conversations(agent);
+        let factors = AgentRankFactors {
+            idle_since: inbox.offered_at,
+            last_offer: inbox.last_offer,
+            calls: inbox.accepted,
+            talk_ms: inbox.handle_ms,
+            place: spec.place,
+        };
+        working.then_some(PoolPresence {
+            working,
+            ready: is_ready.then_some(factors),
+            overrides: agent.queue_overrides(self.site(&key.0)?, spec),
+        })
+    }
+
+    pub fn lane_routing_request(
+        &self,
+        row: &ConversationRow,
+        lane: &Dispatch,
+    ) -> Option<RoutingRequest> {
+        let visit = row.queue_entry().filter(|visit| visit.offers.is_empty())?;
+        self.routing_request_for(visit, &(row.tenant.clone(), row.queue.clone()), lane)
+    }
+
+    pub fn derived_conversation_index(&self) -> ConversationIndex {
+        let mut index = ConversationIndex::default();
+        let sites = || self.sites.values().map(|row| &*row.site);
+        let accounts = sites()
+            .flat_map(|site| site.accounts.keys())
+            .chain(self.accounts.keys().map(|key| &key.1));
+        for medium in accounts.map(AccountId::medium).collect::<BTreeSet<_>>() {
+            let mut lane = Dispatch::new(sites(), &self.agents);
+            for key in self.agents.keys() {
+                lane.update_agent(key, self.lane_presence(key, medium));
+            }
+            for row in self
+                .conversations
+                .values()
+                .filter(|row| row.medium() == medium)
+            {
+                let seeker = self.lane_routing_request(row, &lane);
+                lane.update_request(row.routing_id(), seeker);
+            }
+            lane.take_dirty();
+            index.lanes.insert(medium, lane);
+        }
+        self.conversations
+            .values()
+            .for_each(|row| index.insert(row));
+        index
+    }
+
+    /// Conversations and their agents name each other, and a restart would derive the same indexes.
+    pub(crate) fn check_conversations(&self, broken: &mut Vec<String>) {
+        let held: BTreeSet<_> = self
+            .conversations
+            .values()
+            .filter_map(|row| Some((row.assignee()?, row.id)))
+            .collect();
+        let slots = self
+            .agents
+            .values()
+            .flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));
+        if held != slots.collect::<BTreeSet<_>>() {
+            broken.push("the inboxes of agents differ from the conversations".to_owned());
+        }
+        if self.conversation_index != self.derived_conversation_index() {
+            broken.push("the indexes of conversations differ from the rows".to_owned());
+        }
+    }
+}

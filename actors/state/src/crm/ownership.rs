@@ -1,0 +1,96 @@
+//! Whether a row belongs to the data subject of an export or erasure.
+
+use strowger_model::acd::abandoned::is_same_number;
+use strowger_model::crm::Customer;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::canonical_id;
+use strowger_model::crm::ownership::{SubjectIdentity, third_parties};
+use strowger_model::ids::{ClientName, CustomerId};
+use strowger_model::ports::{RowsRead, Table};
+
+use super::personal_data::SubjectScanner;
+
+impl SubjectScanner<'_> {
+    /// True if a row belongs to the person: it is linked to them, or it has a number or address that only they have
+    /// within its client, and belongs to no other customer or client.
+    pub fn is_subject(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        row: &SubjectIdentity,
+        client: &dyn Fn() -> Option<ClientName>,
+    ) -> bool {
+        let (tenant, person) = (self.tenant, self.person);
+        let Some(scope) = &person.scope else {
+            return self.is_subject_when_sealed(rows, table, row);
+        };
+        let is_from = |addresses: &[String]| {
+            row.emails
+                .iter()
+                .any(|address| addresses.contains(&address.to_ascii_lowercase()))
+        };
+        if row.tenant != *tenant {
+            return false;
+        }
+        // A dealer's mail is linked to the customer whose field has that address, but remains the dealer's.
+        if person.is_customer(row.customer.as_ref()) {
+            return !is_from(&scope.third_parties);
+        }
+        let numbers = self
+            .own
+            .iter()
+            .filter(|own| row.numbers.iter().any(|number| is_same_number(own, number)));
+        let emails = self
+            .emails
+            .iter()
+            .filter(|own| is_from(std::slice::from_ref(*own)));
+        let matches: Vec<&String> = numbers.chain(emails).collect();
+        if matches.is_empty() {
+            return false;
+        }
+        let client = client();
+        let is_mislinked = |other: Customer| {
+            is_from(&third_parties(&other.profile))
+                || person.customer.is_some() && !other.is_visible_to(client.as_ref())
+        };
+        matches
+            .iter()
+            .any(|own| !person.is_ambiguous(own, client.as_ref()))
+            && self
+                .other_customer(rows, row.customer.clone())
+                .is_none_or(is_mislinked)
+            && person.covers_client(|| client.clone())
+    }
+
+    /// The decision of feature levels 1 and 2.
+    fn is_subject_when_sealed(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        row: &SubjectIdentity,
+    ) -> bool {
+        let (tenant, person) = (self.tenant, self.person);
+        let has_number = |number: &String| match table {
+            Table::Cdr | Table::Recording | Table::Case | Table::Task => {
+                self.matches_number(number)
+            }
+            _ => person.owns_number(number),
+        };
+        let is_other = |id: &CustomerId| match table {
+            Table::Case => true,
+            Table::Cdr | Table::Recording => read_customer(rows, tenant, id).is_some(),
+            Table::Conversation | Table::ClosedConversation => {
+                read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone())).is_some()
+            }
+            _ => false,
+        };
+        let has_address = row.numbers.iter().any(has_number)
+            || row
+                .emails
+                .iter()
+                .any(|address| person.emails.contains(address));
+        row.tenant == *tenant
+            && (person.is_customer(row.customer.as_ref())
+                || has_address && !row.customer.as_ref().is_some_and(is_other))
+    }
+}

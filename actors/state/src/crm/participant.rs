@@ -1,0 +1,140 @@
+//! A person in somebody else's e-mail conversation: in copy, or as the recipient of a forward.
+
+use std::ops::Range;
+
+use strowger_model::conversation::{Message, MessageContent, is_same_address, read};
+use strowger_model::crm::person::TAKEN_OUT;
+use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+
+use super::personal_data::{ErasureAction, SubjectScanner};
+use crate::tables::Context;
+
+/// A message of another person's conversation that somebody wrote or received.
+pub struct Participation {
+    /// The message.
+    pub message: Message,
+    /// Their address in it.
+    pub address: String,
+    /// They wrote it.
+    pub is_author: bool,
+}
+
+impl SubjectScanner<'_> {
+    /// The messages that the person wrote or received without being the conversation's customer.
+    pub fn participations(&self, rows: &dyn RowsRead, limit: usize) -> Vec<Participation> {
+        let table = Table::ConversationMessage;
+        let found = scan_all(rows, table, Vec::new(), None).filter_map(|(key, value)| {
+            let message: Message = decode_row(&value)?;
+            let narrowed = self.narrowed(table, &self.context(rows, &key), &value);
+            let own = narrowed
+                .as_ref()
+                .unwrap_or(self)
+                .participant_addresses(rows, &message);
+            let envelope = &message.content.envelope;
+            let author = own.iter().find(|one| is_same_address(one, &envelope.from));
+            let address = author
+                .or_else(|| own.iter().find(|one| envelope.is_addressed_to(one)))?
+                .clone();
+            let is_author = author.is_some() && envelope.is_third_party;
+            Some(Participation {
+                message,
+                address,
+                is_author,
+            })
+        });
+        found.take(limit).collect()
+    }
+
+    /// A participant's own messages lose their content, and all others the participant's address.
+    pub(crate) fn scan_message(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        self.redact_texts(value, self.without_participant(at.rows, value))
+    }
+
+    pub(crate) fn scan_draft(&self, value: &[u8]) -> ErasureAction {
+        let changed = self
+            .person
+            .scope
+            .as_ref()
+            .and_then(|_| without_addresses(value, &self.emails));
+        self.redact_texts(value, changed)
+    }
+
+    fn without_participant(&self, rows: &dyn RowsRead, value: &[u8]) -> Option<Vec<u8>> {
+        self.person
+            .scope
+            .as_ref()
+            .filter(|_| !self.emails.is_empty())?;
+        let stored: Message = decode_row(value)?;
+        let own = self.participant_addresses(rows, &stored);
+        let mut message: Message = decode_row(&without_addresses(value, &own)?)?;
+        let content = &mut message.content;
+        content.original = None;
+        if content.envelope.is_third_party && content.envelope.from == TAKEN_OUT {
+            content.envelope.from_name.clear();
+            *content = MessageContent {
+                envelope: content.envelope.clone(),
+                ..MessageContent::text(TAKEN_OUT)
+            };
+        }
+        Some(encode_row(&message))
+    }
+
+    /// The person's addresses, except that of the conversation's customer: its row decides whose it is.
+    fn participant_addresses(&self, rows: &dyn RowsRead, message: &Message) -> Vec<String> {
+        let row = read::conversation(rows, message.id.conversation)
+            .filter(|row| row.tenant == *self.tenant);
+        let is_other = |own: &&String| {
+            row.as_ref()
+                .is_some_and(|row| !row.is_customer_address(own))
+        };
+        self.emails.iter().filter(is_other).cloned().collect()
+    }
+}
+
+/// The e-mail addresses in a text, as an erasure sees them.
+pub fn mentioned_addresses(text: &str) -> impl Iterator<Item = &str> {
+    address_spans(text).filter_map(move |span| text.get(span))
+}
+
+/// The byte ranges of the e-mail addresses in a text.
+pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
+    // Chinese sets no space around an address, unless the address is itself Chinese.
+    let is_cjk = |sign: char| sign >= '\u{2e80}';
+    let splits_at_cjk = !text
+        .split_once('@')
+        .is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));
+    let is_separator = move |sign: char| {
+        splits_at_cjk && is_cjk(sign) || !sign.is_alphanumeric() && !"@._%+-'".contains(sign)
+    };
+    let mut end = 0;
+    text.split_inclusive(is_separator).filter_map(move |piece| {
+        end += piece.len();
+        let word = piece.trim_start_matches(['\'', '.']);
+        let (start, word) = (
+            end - word.len(),
+            word.trim_end_matches(|sign: char| !sign.is_alphanumeric()),
+        );
+        word.contains('@').then_some(start..start + word.len())
+    })
+}
+
+fn without_addresses(value: &[u8], addresses: &[String]) -> Option<Vec<u8>> {
+    rewrite_strings(value, |field, text| {
+        // The author of a reply or note may be a user who is named by an address.
+        if ["Agent", "Note"].contains(&field) {
+            return None;
+        }
+        let (mut redacted, mut done) = (String::new(), 0);
+        for span in address_spans(text) {
+            let found = text.get(span.clone())?;
+            if addresses.iter().any(|own| is_same_address(own, found)) {
+                redacted.extend([text.get(done..span.start)?, TAKEN_OUT]);
+                done = span.end;
+            }
+        }
+        let rest = text.get(done..).filter(|_| done > 0)?;
+        Some(redacted + rest)
+    })
+}

@@ -1,0 +1,812 @@
+//! What an erasure does with each kind of row. The table declarations choose among these rules.
+//!
+//! Finding and erasing are one function ([`SubjectScanner::action_for`]): a row in which nothing is left is one that it lets stay.
+
+use strowger_model::acd::abandoned::is_same_number;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::call::LegRole;
+use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::conversation::ConversationRow;
+use strowger_model::conversation::read::emails;
+use strowger_model::crm::case::{Case, CaseContent};
+use strowger_model::crm::journal::{ImportedChange, JournalEntry, UndoSkipReason};
+use strowger_model::crm::person::{
+    DataSubject, matches_number, redact_numbers, redact_word, redact_word_ignore_case,
+};
+use strowger_model::crm::{Version, VersionContent, WriteBack};
+use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
+use strowger_model::ids::{CustomerId, Extension, TenantId};
+use strowger_model::number::E164;
+use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
+use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::operations::idempotency::IdempotencyRow;
+use strowger_model::operations::job::JobRow;
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::task::Task;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::security::access::AuditRow;
+use strowger_model::security::spending::SpendingRow;
+use strowger_model::site::Site;
+
+use crate::tables::acd::TASK;
+use crate::tables::calls::{CDR, RECORDING};
+use crate::tables::crm::CASE;
+use crate::tables::{self, AnyTable, Context};
+
+/// Digits at the end of a number by which rows are told apart that surely do not have it.
+const LAST_DIGITS: usize = 7;
+/// Of a number, the beginning that says a price stays only if it lacks at least so many digits.
+const DIGITS_GONE: usize = 4;
+/// Fields that tell which thing a row is about. They stay even if they look like the number of the person: with another
+/// id it would be another thing.
+const NAMES: [&str; 8] = [
+    "tenant", "id", "kind", "customer", "client", "owner", "agent", "queue",
+];
+
+/// The event fields that can quote what somebody wrote.
+const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
+
+/// The tables that are searched for a person, in this order: first the records of calls, since others follow from
+/// them, and last the events, among which are those of the search itself.
+pub fn searched_tables() -> Vec<Table> {
+    let searched = tables::all().filter(|declared| declared.is_searched());
+    let mut tables: Vec<Table> = searched.map(|declared| declared.table()).collect();
+    tables.sort_by_key(|table| match table {
+        Table::Cdr => 0,
+        Table::Event => 2,
+        _ => 1,
+    });
+    tables
+}
+
+/// The fate of a row when the person is erased.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ErasureAction {
+    /// It has nothing of the person, or has to be kept.
+    Stays,
+    /// It is about the person alone.
+    Goes,
+    /// It stays without the person, as this value.
+    Becomes(Vec<u8>),
+}
+
+impl From<Option<Vec<u8>>> for ErasureAction {
+    fn from(value: Option<Vec<u8>>) -> Self {
+        value.map_or(Self::Stays, Self::Becomes)
+    }
+}
+
+/// A row about somebody or something else, with other words where `change` says so; `None` if it stays as it is.
+fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
+    rewrite_strings(value, |field, text| match NAMES.contains(&field) {
+        true => None,
+        false => change(text),
+    })
+}
+
+/// Looks for a person in rows.
+pub struct SubjectScanner<'a> {
+    pub tenant: &'a TenantId,
+    site: &'a Site,
+    pub person: &'a DataSubject,
+    /// The numbers that identify the person in some rows. [`Self::narrowed`] selects those for one row.
+    pub own: Vec<String>,
+    /// Likewise, the e-mail addresses.
+    pub emails: Vec<String>,
+    /// All numbers of the person.
+    all: Vec<String>,
+    /// Parts of the bytes of a record of a call, one of which is there if it speaks of the person.
+    parts: Vec<Vec<u8>>,
+    /// The row is outside the request's scope, so only the customer ID is looked for.
+    is_foreign: bool,
+}
+
+impl<'a> SubjectScanner<'a> {
+    /// Looks for this person in the rows of a tenant with this site.
+    pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a DataSubject) -> Self {
+        // Somebody may have written a number of the house on a card. Nobody is found by that.
+        let is_outside = |number: &String| {
+            let numbers = site.numbers.keys().map(String::as_str);
+            let mut house = numbers.chain(site.extensions.keys().map(Extension::as_str));
+            !house.any(|own| is_same_number(own, number))
+        };
+        let texts = |numbers: &[E164]| -> Vec<String> {
+            let texts = numbers.iter().map(ToString::to_string);
+            texts.filter(is_outside).collect()
+        };
+        let (mut own, shared) = (texts(&person.numbers), texts(&person.shared));
+        own.extend(
+            person
+                .claimed()
+                .filter(|address| shared.contains(*address))
+                .cloned(),
+        );
+        let claimed_emails = person.claimed().filter(|address| address.contains('@'));
+        let end = |number: &String| {
+            let from = number.len().saturating_sub(LAST_DIGITS);
+            number.as_bytes().get(from..).unwrap_or_default().to_vec()
+        };
+        let ids = person.ids().map(|id| id.as_str().as_bytes().to_vec());
+        let ids = ids.filter(|id| !id.is_empty());
+        Self {
+            tenant,
+            site,
+            person,
+            parts: own.iter().map(end).chain(ids).collect(),
+            all: own.iter().cloned().chain(shared).collect(),
+            own,
+            emails: person
+                .emails
+                .iter()
+                .chain(claimed_emails)
+                .cloned()
+                .collect(),
+            is_foreign: false,
+        }
+    }
+
+    /// What the erasure does with a stored row.
+    pub fn action_for(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        key: &[u8],
+        value: &[u8],
+    ) -> ErasureAction {
+        let (declared, at) = (tables::declaration(table), self.context(rows, key));
+        let mut trace = declared.trace(self, &at, value);
+        if trace != ErasureAction::Stays
+            && let Some(narrowed) = self.narrowed(table, &at, value)
+            && !declared.belongs_to(self, &at, value)
+        {
+            trace = declared.trace(&narrowed, &at, value);
+        }
+        let rest = match &trace {
+            ErasureAction::Goes => return trace,
+            ErasureAction::Stays => value,
+            ErasureAction::Becomes(rest) => rest.as_slice(),
+        };
+        let is_conversation = matches!(table, Table::Conversation | Table::ClosedConversation);
+        match is_conversation
+            .then(|| self.unlinked(&decode_row(rest)?))
+            .flatten()
+        {
+            Some(row) => ErasureAction::Becomes(encode_row(&row)),
+            None => trace,
+        }
+    }
+
+    /// The key and its steps stay, so that a late retry cannot create the person again.
+    pub(crate) fn redact_keyed_request(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
+        let mut redacted = row.clone();
+        redacted.drop_personal_payloads();
+        for step in &mut redacted.steps {
+            step.reply.take_if(|reply| reply.mentions(self.person));
+        }
+        (redacted != *row).then_some(redacted)
+    }
+
+    /// A third party's conversation without its link to the customer.
+    pub fn unlinked(&self, row: &ConversationRow) -> Option<ConversationRow> {
+        let is_linked =
+            row.tenant == *self.tenant && self.person.is_customer(row.customer.as_ref());
+        is_linked.then(|| ConversationRow {
+            customer: None,
+            ..row.clone()
+        })
+    }
+
+    /// The search for mentions in a row that is not the person's; `None` if it is the same for all rows.
+    pub(crate) fn narrowed(&self, table: Table, at: &Context<'_>, value: &[u8]) -> Option<Self> {
+        let person = self.person;
+        if person.client().is_none() && person.claimed().next().is_none() {
+            return None;
+        }
+        let client = tables::declaration(table).client(at, value);
+        let is_foreign = !person.covers_client(|| client.clone())
+            || person.is_unlinked() && !self.logs_unlinked_contact(at.rows, table, value);
+        let unambiguous = |addresses: &[String]| -> Vec<String> {
+            addresses
+                .iter()
+                .filter(|own| !is_foreign && !person.is_ambiguous(own, client.as_ref()))
+                .cloned()
+                .collect()
+        };
+        Some(Self {
+            own: unambiguous(&self.own),
+            emails: unambiguous(&self.emails),
+            all: if is_foreign {
+                Vec::new()
+            } else {
+                self.all.clone()
+            },
+            parts: self.parts.clone(),
+            is_foreign,
+            ..*self
+        })
+    }
+
+    /// Free text without the person's numbers, addresses, name and IDs; `None` if it has none, and before level 3.
+    pub(crate) fn redact_mentions(&self, text: &str) -> Option<String> {
+        self.person.scope.as_ref()?;
+        let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
+            // A plain word or number may as well be an agent or an extension.
+            let is_ambiguous = id.bytes().all(|byte| byte.is_ascii_digit())
+                || id.bytes().all(|byte| byte.is_ascii_alphabetic());
+            if is_ambiguous {
+                format!("customer {id}")
+            } else {
+                id.to_owned()
+            }
+        });
+        let names = self
+            .emails
+            .iter()
+            .chain([&self.person.name])
+            .filter(|word| !self.is_foreign && word.len() > 1);
+        names
+            .cloned()
+            .chain(ids)
+            .fold(self.without(text), |changed, word| {
+                redact_word_ignore_case(changed.as_deref().unwrap_or(text), &word).or(changed)
+            })
+    }
+
+    /// The reason for a rejection, which may quote its input.
+    fn without_quote(&self, text: &str) -> Option<String> {
+        self.redact_mentions(text)
+            .or_else(|| self.without_name(text, self.without(text)))
+    }
+
+    /// The context of the row at `key`.
+    pub fn context<'c>(&'c self, rows: &'c dyn RowsRead, key: &'c [u8]) -> Context<'c> {
+        Context {
+            site: self.site,
+            rows,
+            key,
+        }
+    }
+
+    /// False for a row that is certainly not the person's, which saves decoding millions.
+    pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
+        let occurs = |part: &Vec<u8>| {
+            value
+                .windows(part.len())
+                .any(|place| place == part.as_slice())
+        };
+        let is_by_id = table == Table::ClosedConversation
+            && self.person.numbers.is_empty()
+            && self.own.is_empty()
+            && self.emails.is_empty();
+        !(table == Table::Cdr || is_by_id) || self.parts.iter().any(occurs)
+    }
+
+    pub(crate) fn scan_write_back(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        match decode_row::<WriteBack>(value).and_then(|row| read_cdr(at.rows, row.call)) {
+            Some(record) if record.is_erased => ErasureAction::Goes,
+            _ => ErasureAction::Stays,
+        }
+    }
+
+    /// A segmentation run resumes after its last customer. Without that one it restarts.
+    pub(crate) fn scan_segmentation(&self, value: &[u8]) -> ErasureAction {
+        in_words(value, |text| self.is_customer(text).then(String::new)).into()
+    }
+
+    /// So does a campaign's list rule, which lists nobody twice.
+    pub(crate) fn redact_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
+        let mut row = row.clone();
+        let is_changed = self.take_out_customer(&mut row.round.as_mut()?.after);
+        (is_changed && row.tenant == *self.tenant).then_some(row)
+    }
+
+    pub(crate) fn scan_import(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        match strowger_model::encoding::decode(value).ok() {
+            Some(entry) => self.in_journal(at.rows, entry),
+            // The reason why a line was rejected may quote it.
+            None => in_words(value, |text| self.without_quote(text)).into(),
+        }
+    }
+
+    pub(crate) fn redact_agent(&self, row: &AgentRow) -> Option<AgentRow> {
+        let (person, mut work) = (self.person, row.workplace.clone());
+        let is_named = |text: &str| match person.scope {
+            Some(_) => self.redact_mentions(text).is_some(),
+            None => person.is_named_in(text),
+        };
+        // The agent may still choose an outcome for the call.
+        if let Some(last) = &mut work.last
+            && person.matches_last_talk(self.site, last)
+        {
+            work.draft.take_if(|draft| draft.call == last.call);
+            (last.number, last.name) = (String::new(), String::new());
+            (last.customer, last.task) = (None, None);
+        }
+        if let Some(help) = work.help.as_mut().filter(|help| {
+            is_named(&help.text)
+                && person.covers_client(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
+        }) {
+            help.text.clear();
+        }
+        work.messages.retain(|memo| !is_named(&memo.text));
+        (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow {
+            workplace: work,
+            ..row.clone()
+        })
+    }
+
+    pub(crate) fn redact_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
+        let mut erased = row.clone();
+        erased.hits.retain(|hit| {
+            self.is_foreign || !(self.person.owns_number(&hit.to) || self.matches_number(&hit.to))
+        });
+        (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
+    }
+
+    /// True for a number that identifies the person in some rows.
+    pub fn matches_number(&self, number: &str) -> bool {
+        self.own.iter().any(|own| is_same_number(own, number))
+    }
+
+    /// The same for a number in a row that surely is about the person.
+    fn has_ever(&self, number: &str) -> bool {
+        self.all.iter().any(|own| is_same_number(own, number))
+    }
+
+    fn without(&self, text: &str) -> Option<String> {
+        let is_own = |number: &str| self.own.iter().any(|own| matches_number(own, number));
+        redact_numbers(text, is_own)
+    }
+
+    /// A text that has changed already, or not, without the name of the person as well.
+    fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
+        let present = changed.as_deref().unwrap_or(text);
+        redact_word(present, &self.person.name)
+            .filter(|_| !self.is_foreign)
+            .or(changed)
+    }
+
+    fn is_customer(&self, id: &str) -> bool {
+        self.person.ids().any(|own| own.as_str() == id)
+    }
+
+    /// The record of a call: it stays for the sums, as one with nobody.
+    pub(crate) fn scan_cdr(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let row = CDR
+            .belongs_to(self, at, value)
+            .then(|| decode_row::<CdrRow>(value))
+            .flatten();
+        let Some(mut row) = row else {
+            // Somebody may have written the number into a note about another call.
+            return in_words(value, |text| self.without(text)).into();
+        };
+        self.take_out(&mut row);
+        let erased = encode_row(&row);
+        let rest = rewrite_strings(&erased, |_, text| self.without(text));
+        ErasureAction::Becomes(rest.unwrap_or(erased))
+    }
+
+    fn take_out(&self, row: &mut CdrRow) {
+        // Any number from which the person has called is one of the person.
+        let outside = row.external_number().to_owned();
+        let extension = Extension::from(outside.as_str());
+        let is_outside = !row.is_erased && !self.site.extensions.contains_key(&extension);
+        let is_theirs = |number: &str| {
+            let is_same = is_outside && !number.is_empty() && outside == number;
+            is_same || self.has_ever(number)
+        };
+        // A rate of the site may depend on the number that we have called, and a bill on the rate.
+        let without_end = |role: &mut LegRole| {
+            if let LegRole::Trunk(_, number) = role
+                && is_theirs(number)
+            {
+                *number = self.priced(number);
+            }
+        };
+        for leg in &mut row.legs {
+            let is_ours = match &leg.role {
+                LegRole::Trunk(_, number) => !is_theirs(number),
+                LegRole::Caller => !is_theirs(&row.from),
+                LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => true,
+            };
+            without_end(&mut leg.role);
+            if let Some(forwarded) = leg.forwarded.as_mut().filter(|one| is_theirs(&one.to)) {
+                forwarded.to.clear();
+            }
+            if is_ours {
+                continue;
+            }
+            if let Some(external) = &mut leg.external {
+                external.to.clear();
+            }
+            leg.remote = None;
+            leg.sip_call_id.clear();
+            // A leg with a target is one that we have called: it costs something.
+            if let Some(target) = &mut leg.target {
+                (target.uri, target.flow) = (String::new(), None);
+            }
+        }
+        for segment in &mut row.segments {
+            let others = segment.with.iter_mut().chain(&mut segment.ended_by);
+            others.chain([&mut segment.party]).for_each(without_end);
+        }
+        for visit in &mut row.menus {
+            without_end(&mut visit.party);
+            visit.keys.clear();
+        }
+        for transfer in row.transfers.iter_mut().filter(|one| is_theirs(&one.to)) {
+            transfer.to.clear();
+        }
+        let numbers = row.not_forwarded.iter_mut().map(|one| &mut one.to);
+        numbers.filter(|to| is_theirs(to)).for_each(String::clear);
+        if is_theirs(&row.from) {
+            row.from = match row.callback {
+                Some(_) => self.priced(&row.from),
+                None => String::new(),
+            };
+        }
+        if is_theirs(&row.to) {
+            row.to.clear();
+        }
+        if let Some(survey) = &mut row.survey {
+            survey.keep_score_only();
+        }
+        row.data.clear();
+        row.summary.note.clear();
+        row.summary.notes.clear();
+        row.summary.guides.clear();
+        row.summary.secrets.clear();
+        (row.customer, row.task) = (None, None);
+        row.is_erased = true;
+    }
+
+    /// A case that waits for the person goes. Others may have the number as the one to be called back.
+    pub(crate) fn scan_case(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let Some(mut row) = decode_row::<Case>(value) else {
+            return ErasureAction::Stays;
+        };
+        if CASE.is_owned_by(self, at, &row) {
+            return ErasureAction::Goes;
+        }
+        let is_changed = self.take_out_of_case(&mut row.content);
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// A task goes if it is to call the person. Somebody else may have been called at the number before.
+    pub(crate) fn scan_task(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let Some(mut row) = decode_row::<Task>(value) else {
+            return ErasureAction::Stays;
+        };
+        if TASK.is_owned_by(self, at, &row) {
+            return ErasureAction::Goes;
+        }
+        let size = |row: &Task| row.attempts.len() + row.known_numbers().len();
+        let before = size(&row);
+        row.attempts.retain(|one| !self.has_number(one.number));
+        let shared = row.lead.memberships.iter_mut().map(|one| &mut one.numbers);
+        for numbers in shared.chain([&mut row.lead.alternates, &mut row.lead.other_numbers]) {
+            numbers.retain(|number| !self.has_number(*number));
+        }
+        let is_changed = size(&row) != before;
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// An import's change of the person goes. One that overwrote the person with somebody else can no longer be undone.
+    /// That is read from the history, which is searched later.
+    fn in_journal(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        mut entry: JournalEntry,
+    ) -> ErasureAction {
+        let is_their_dnc = matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
+        if is_their_dnc || self.person.is_customer(entry.change.customer()) {
+            return ErasureAction::Goes;
+        }
+        let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
+            Some(VersionContent::Customer(old)) => {
+                old.numbers.iter().any(|number| self.has_number(*number))
+                    || emails(&old)
+                        .iter()
+                        .any(|address| self.person.emails.contains(address))
+            }
+            Some(VersionContent::Record(old)) => self.person.is_customer(old.customer.as_ref()),
+            Some(VersionContent::Case(_)) | None => false,
+        };
+        match &mut entry.change {
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version)
+                if is_theirs =>
+            {
+                (version.replaced, entry.spared) = (None, Some(UndoSkipReason::Erased));
+                ErasureAction::Becomes(encode_row(&entry))
+            }
+            ImportedChange::Contact(_) => self.redact_texts(&encode_row(&entry), None),
+            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => {
+                ErasureAction::Stays
+            }
+        }
+    }
+
+    /// Former versions of things that belong to others now.
+    pub(crate) fn scan_version(&self, value: &[u8]) -> ErasureAction {
+        let Some(mut row) = decode_row::<Version>(value) else {
+            return ErasureAction::Stays;
+        };
+        let is_changed = match &mut row.content {
+            VersionContent::Case(content) => self.take_out_of_case(content),
+            VersionContent::Record(content) => self.take_out_customer(&mut content.customer),
+            VersionContent::Customer(_) => false,
+        };
+        self.redact_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    fn has_number(&self, number: E164) -> bool {
+        self.matches_number(&number.to_string())
+    }
+
+    /// Takes the person out of the parts of a case that are no texts. True if there was something.
+    fn take_out_of_case(&self, content: &mut CaseContent) -> bool {
+        let number = content.number.take_if(|number| self.has_number(*number));
+        let is_customers = self.take_out_customer(&mut content.customer);
+        is_customers || number.is_some()
+    }
+
+    fn take_out_customer(&self, customer: &mut Option<CustomerId>) -> bool {
+        let taken = customer.take_if(|id| self.is_customer(id.as_str()));
+        taken.is_some()
+    }
+
+    /// The fate of a row whose texts may have a number of the person. `changed` is the row without other traces, if it
+    /// had some.
+    pub(crate) fn redact_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> ErasureAction {
+        let present = changed.as_deref().unwrap_or(value);
+        in_words(present, |text| self.without(text))
+            .or(changed)
+            .into()
+    }
+
+    /// The beginning of a number, as far as a rate of the site needs it.
+    fn priced(&self, number: &str) -> String {
+        let whole = self.site.normalize_number(number);
+        let rates = self.site.tariff.rates.iter();
+        let fits = rates.filter(|rate| {
+            whole.starts_with(&rate.prefix) && rate.prefix.len() + DIGITS_GONE <= whole.len()
+        });
+        let best = fits.max_by_key(|rate| rate.prefix.len());
+        best.map(|rate| rate.prefix.clone()).unwrap_or_default()
+    }
+
+    /// A recording goes with its call, unless somebody has to keep it. That may be words that the caller has spoken for
+    /// a flow.
+    pub(crate) fn scan_recording(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let Some(row) = decode_row::<RecordingRow>(value) else {
+            return ErasureAction::Stays;
+        };
+        if row.is_held || row.ended_at.is_none() {
+            return ErasureAction::Stays;
+        }
+        let is_theirs = match read_cdr(at.rows, row.call) {
+            Some(record) => record.is_erased,
+            // Its mailbox row has the link to a customer, and decides.
+            None if row.is_message && self.person.is_unlinked() => false,
+            // The record was deleted by its age.
+            None => RECORDING.is_owned_by(self, at, &row),
+        };
+        if is_theirs && row.tenant == *self.tenant {
+            return ErasureAction::Goes;
+        }
+        in_words(value, |text| self.without(text)).into()
+    }
+
+    /// The person's own transcripts go with their recordings. Others lose the number, unless they are on legal hold.
+    pub(crate) fn scan_transcript(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        let recording = || {
+            let id = decode_row::<strowger_model::transcript::TranscriptRow>(value)?.recording;
+            decode_row::<RecordingRow>(&at.rows.get(Table::Recording, &id.0.to_be_bytes())?)
+        };
+        in_words(value, |text| self.without(text))
+            .filter(|_| recording().is_none_or(|row| !row.is_held))
+            .into()
+    }
+
+    /// A dead letter without the person; `None` if it has no trace of them.
+    pub(crate) fn redact_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
+        let mut erased = row.clone();
+        if let Some(reason) = self.without_quote(&row.reason) {
+            erased.reason = reason;
+        }
+        if let Delivery::Event { event, .. } = &mut erased.delivery
+            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
+        {
+            *event = decode_row(&value)?;
+        }
+        (erased != *row).then_some(erased)
+    }
+
+    /// The same for a job.
+    pub(crate) fn redact_job(&self, row: &JobRow) -> Option<JobRow> {
+        let mut erased = row.clone();
+        if let Some(error) = self.without_quote(&row.status.error) {
+            erased.status.error = error;
+        }
+        if let Some(event) = &row.event
+            && let ErasureAction::Becomes(value) = self.scan_event(&encode_row(event))
+        {
+            erased.event = decode_row(&value);
+        }
+        (erased != *row).then_some(erased)
+    }
+
+    pub(crate) fn scan_event(&self, value: &[u8]) -> ErasureAction {
+        let Some(mut row) = decode_row::<EventRow>(value) else {
+            return ErasureAction::Stays;
+        };
+        let is_customers = row.kind.starts_with("customer.") && self.is_customer(&row.entity);
+        let names_customer = |(name, value): &(String, Value)| match value {
+            Value::Text(text) => match name.as_str() {
+                "customer" => self.is_customer(text),
+                "others" => text.split(',').any(|id| self.is_customer(id)),
+                name if FREE_TEXT.contains(&name) && self.redact_mentions(text).is_some() => true,
+                _ => self.without(text).is_some(),
+            },
+            Value::Number(_) | Value::Absent => false,
+        };
+        let is_about = is_customers || row.fields.iter().any(names_customer);
+        if !is_about && self.without(&row.entity).is_none() {
+            return ErasureAction::Stays;
+        }
+        if is_customers {
+            row.entity.clear();
+        } else if let Some(entity) = self.without(&row.entity) {
+            row.entity = entity;
+        }
+        for (name, value) in &mut row.fields {
+            let Value::Text(text) = value else { continue };
+            let others = text.split(',').filter(|id| !self.is_customer(id));
+            let changed = match name.as_str() {
+                "customer" if self.is_customer(text) => Some(String::new()),
+                "others" => Some(others.collect::<Vec<_>>().join(",")),
+                name if FREE_TEXT.contains(&name) => self.without_quote(text),
+                _ => self.without_name(text, self.without(text)),
+            };
+            match changed {
+                Some(changed) if changed.is_empty() => *value = Value::Absent,
+                Some(changed) => *value = Value::Text(changed),
+                None => {}
+            }
+        }
+        let erased = encode_row(&row);
+        ErasureAction::from(Some(erased).filter(|erased| erased != value))
+    }
+
+    /// The audit trail still says what was done, when and by whom.
+    pub(crate) fn scan_audit(&self, value: &[u8]) -> ErasureAction {
+        let Some(mut row) = decode_row::<AuditRow>(value) else {
+            return ErasureAction::Stays;
+        };
+        let redact = |text: String| self.redact_mentions(&text).unwrap_or(text);
+        row.refused = row.refused.map(redact);
+        row.reason = row.reason.map(redact);
+        // Other things, such as queues and agents, may have the same id or name.
+        let is_of_customers = row.what.contains("customer");
+        let texts = [Some(&mut row.on), row.refused.as_mut(), row.reason.as_mut()];
+        for text in texts.into_iter().flatten() {
+            let mut changed = self.without(text);
+            if is_of_customers {
+                changed = self.without_name(text, changed);
+                for id in self.person.ids() {
+                    let present = changed.as_deref().unwrap_or(text);
+                    changed = redact_word(present, id.as_str()).or(changed);
+                }
+            }
+            if let Some(changed) = changed {
+                *text = changed;
+            }
+        }
+        let erased = encode_row(&row);
+        ErasureAction::from(Some(erased).filter(|erased| erased != value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use strowger_model::ports::Row;
+    use strowger_model::site::ExtensionSpec;
+    use strowger_model::time::TimeMs;
+
+    struct NoRows;
+
+    impl RowsRead for NoRows {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            Vec::new()
+        }
+    }
+
+    #[test]
+    fn other_things_keep_their_ids_and_names() {
+        let mut site = Site::default();
+        let house = Extension::from("4930500500");
+        site.extensions.insert(house, ExtensionSpec::default());
+        let numbers = ["+493012345678", "+4930500500"];
+        let numbers: [E164; 2] = numbers.map(|one| one.parse().expect("a number"));
+        let person = DataSubject {
+            name: "Anna".to_owned(),
+            numbers: numbers.into(),
+            ..DataSubject::default()
+        };
+        let tenant = TenantId::from("t");
+        let traces = SubjectScanner::new(&tenant, &site, &person);
+        let record = |serial| {
+            let texts = [
+                ("id", "03012345678"),
+                ("serial", serial),
+                ("hotline", "030500500"),
+            ];
+            encode_row(&BTreeMap::from(texts))
+        };
+        assert_eq!(
+            traces.action_for(&NoRows, Table::Record, &[], &record("03012345678")),
+            ErasureAction::Becomes(record(""))
+        );
+        let deed = |what: &str, on: &str| AuditRow {
+            at: TimeMs(1),
+            by: "sue".to_owned(),
+            token: None,
+            what: what.to_owned(),
+            on: on.to_owned(),
+            refused: None,
+            reason: None,
+        };
+        let fate = |row: &AuditRow| traces.action_for(&NoRows, Table::Audit, &[], &encode_row(row));
+        assert_eq!(fate(&deed("queue edit", "Anna")), ErasureAction::Stays);
+        let explained = |reason: &str| AuditRow {
+            reason: Some(reason.to_owned()),
+            ..deed("customer edit", "")
+        };
+        assert_eq!(
+            fate(&explained("Anna asked")),
+            ErasureAction::Becomes(encode_row(&explained("[erased] asked")))
+        );
+        let wanted = encode_row(&deed("customer list", "[erased]"));
+        assert_eq!(
+            fate(&deed("customer list", "Anna")),
+            ErasureAction::Becomes(wanted)
+        );
+    }
+
+    #[test]
+    fn records_are_searched_first_and_events_last() {
+        let tables = searched_tables();
+        assert_eq!(tables.first(), Some(&Table::Cdr));
+        assert_eq!(tables.last(), Some(&Table::Event));
+    }
+
+    #[test]
+    fn beginning_of_a_number_stays_for_its_price() {
+        let mut site = Site::default();
+        let rates = [("", 1), ("+49", 2), ("+4930", 3), ("+493012345678", 4)];
+        site.tariff.rates = rates
+            .map(|(prefix, per_minute)| strowger_model::site::RateSpec {
+                prefix: prefix.to_owned(),
+                per_minute,
+            })
+            .to_vec();
+        let (tenant, person) = (TenantId::from("t"), DataSubject::default());
+        let traces = SubjectScanner::new(&tenant, &site, &person);
+        for (number, wanted) in [
+            ("+493012345678", "+4930"),
+            ("+4930123", "+49"),
+            ("+498912345678", "+49"),
+            ("+8613800138000", ""),
+        ] {
+            assert_eq!(traces.priced(number), wanted, "{number}");
+        }
+    }
+}

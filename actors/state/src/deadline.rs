@@ -1,0 +1,82 @@
+//! Deadlines of the replicated state, in an ordered table. The leader proposes a tick when the
+//! first is due, and apply expires it. Firing late or twice is harmless: each checks the row it is
+//! about.
+
+use strowger_model::deadline::Deadline;
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+
+impl State {
+    /// When the leader is to propose the next tick: when something is due, or a little later if
+    /// that concerns only calls that are over.
+    pub fn next_tick(&self) -> Option<TimeMs> {
+        let mut late: Option<TimeMs> = None;
+        for (due, deadline) in &self.deadlines {
+            if late.is_some_and(|late| late <= *due) {
+                break;
+            }
+            if !self.is_stale_deadline(deadline) {
+                return Some(*due);
+            }
+            late.get_or_insert(due.plus(limits::TICK_LATE_MS));
+        }
+        late
+    }
+
+    /// True for a deadline of a call that is over.
+    pub fn is_stale_deadline(&self, deadline: &Deadline) -> bool {
+        match deadline {
+            Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => {
+                !self.calls.contains_key(call)
+            }
+            Deadline::Agent(..)
+            | Deadline::Registration(..)
+            | Deadline::Events
+            | Deadline::Loans
+            | Deadline::Failback
+            | Deadline::RedateSweep
+            | Deadline::Conversation(_)
+            | Deadline::ConversationRouting
+            | Deadline::ConversationRetention
+            | Deadline::EmailIndex(_)
+            | Deadline::SmsParts(_)
+            | Deadline::Leftover(_)
+            | Deadline::Place(..)
+            | Deadline::Callback(_)
+            | Deadline::Usage(..)
+            | Deadline::Hours(..)
+            | Deadline::Outage(_)
+            | Deadline::Fax
+            | Deadline::Token(_)
+            | Deadline::Subscription(..)
+            | Deadline::Case(..)
+            | Deadline::CasesOf(..)
+            | Deadline::Merge(..)
+            | Deadline::ImportUndo(..)
+            | Deadline::LeadLists
+            | Deadline::Voicemail(_)
+            | Deadline::Ban(..) => false,
+            Deadline::Minute(leg) => !self.bills.contains_key(leg),
+            Deadline::DurationWarning(call, leg) | Deadline::Duration(call, leg) => {
+                !self.calls.contains_key(call) && !self.joined.contains_key(leg)
+            }
+        }
+    }
+
+    /// Sets a deadline. The same one may stand several times at different times.
+    pub fn set_deadline(&mut self, due: TimeMs, deadline: Deadline) {
+        if self.deadlines.insert((due, deadline.clone())) {
+            self.batch.deadlines.push((due, deadline, true));
+        }
+    }
+
+    /// Takes a deadline back.
+    pub fn cancel_deadline(&mut self, due: TimeMs, deadline: Deadline) {
+        let entry = (due, deadline);
+        if self.deadlines.remove(&entry) {
+            self.batch.deadlines.push((entry.0, entry.1, false));
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Agent desktop: queries of the state.
+
+mod outcomes;
+
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::call::{CallRow, LegRow};
+
+use crate::State;
+
+impl State {
+    /// The call in which an agent is, or that rings for the agent. One of a queue comes first, then a talk,
+    /// then the newest.
+    pub fn current_call_of(&self, agent: &AgentRow) -> Option<&CallRow> {
+        if let AgentActivity::Offered(call) | AgentActivity::Talking(call) = &agent.activity {
+            return self.calls.get(call);
+        }
+        let station = (agent.tenant.clone(), agent.extension.clone()?);
+        let calls = self.occupied.get(&station)?.iter();
+        let calls = calls.filter_map(|call| self.calls.get(call));
+        let own = calls.filter(|call| !call.is_over()).filter_map(|call| {
+            let leg = self.live_agent_leg(call, agent)?;
+            Some((leg.answered_at.is_some(), call))
+        });
+        let first = own.max_by_key(|(talks, call)| (*talks, call.id));
+        first.map(|(_, call)| call)
+    }
+
+    /// All live calls of an agent, oldest first, each with the agent's leg.
+    pub fn live_calls_of(&self, agent: &AgentRow) -> Vec<(&CallRow, &LegRow)> {
+        let station = agent
+            .extension
+            .clone()
+            .map(|extension| (agent.tenant.clone(), extension));
+        let mut ids = station
+            .and_then(|station| self.occupied.get(&station).cloned())
+            .unwrap_or_default();
+        ids.extend(self.current_call_of(agent).map(|call| call.id));
+        ids.into_iter()
+            .filter_map(|id| {
+                let call = self.calls.get(&id)?;
+                Some((call, self.live_agent_leg(call, agent)?))
+            })
+            .collect()
+    }
+}

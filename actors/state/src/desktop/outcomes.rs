@@ -1,0 +1,68 @@
+//! Whether an agent may end wrap-up.
+
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::call::CallRow;
+use strowger_model::command::Rejection;
+use strowger_model::ids::{AgentId, CallId, QueueName, TenantKey};
+use strowger_model::outbound::task::CallTask;
+use strowger_model::security::access::Role;
+
+use crate::State;
+
+impl State {
+    /// The campaign task on which an agent works: as its caller, or as a receiver unless the call came through `queue`.
+    pub fn task_handled_by<'c>(
+        &self,
+        call: &'c CallRow,
+        agent: &AgentId,
+        queue: Option<&QueueName>,
+    ) -> Option<&'c CallTask> {
+        let has_received =
+            || self.has_level(3) && queue.is_none() && call.attribution().has_agent(agent.as_str());
+        call.task
+            .as_ref()
+            .filter(|task| task.agent == *agent || has_received())
+    }
+
+    /// Refuses an agent who would end the wrap-up without a required outcome or customer field.
+    pub fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let awaits = self
+            .agents
+            .get(key)
+            .is_some_and(|agent| agent.awaits_outcome());
+        let leads = matches!(self.batch.role, Some(Role::Supervisor | Role::Admin));
+        if awaits && !leads {
+            let what = "the last call has no outcome yet: choose one first";
+            return Err(Rejection::Conflict(what.to_owned()));
+        }
+        self.check_required_fields(key)
+    }
+
+    pub fn check_required_fields(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
+        let missing = self
+            .agents
+            .get(key)
+            .map(AgentRow::missing_fields)
+            .unwrap_or_default();
+        if missing.is_empty() || matches!(self.batch.role, Some(Role::Supervisor | Role::Admin)) {
+            return Ok(());
+        }
+        Err(Rejection::FieldsMissing(missing.join(", ")))
+    }
+
+    /// True for an agent who is in a call, whose last talk was there, or whom nobody has answered there just now.
+    pub fn is_agents_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
+        let Some(agent) = self.agents.get(key) else {
+            return false;
+        };
+        let last = agent.workplace.last.as_ref();
+        let vain = agent.workplace.unanswered.as_ref();
+        let call = self.calls.get(&id).filter(|call| call.tenant == key.0);
+        last.is_some_and(|last| last.call == id)
+            || vain.is_some_and(|vain| vain.call == id)
+            || call.is_some_and(|call| {
+                let mut legs = call.legs.iter().filter(|leg| leg.is_live());
+                legs.any(|leg| self.is_agent_leg(call, leg, agent))
+            })
+    }
+}

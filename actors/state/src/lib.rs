@@ -1,0 +1,498 @@
+//! The replicated state: its tables, held in memory and written through to rows, and the queries that the rest of a
+//! node may ask. Only `strowger-engine` changes it.
+//!
+//! Invariants, also checked by [`State::check_invariants`]: an agent is offered or talking to exactly the call
+//! that offers or talks to this agent; figures add up; every waiting call is in a queue; every live
+//! call belongs to a node that is up.
+
+pub mod acd;
+pub mod breaker;
+pub mod call;
+mod check;
+mod clients;
+pub mod cluster;
+pub mod compare;
+mod conversation;
+pub mod crm;
+mod deadline;
+mod desktop;
+pub mod emergency;
+mod fax;
+mod indexes;
+pub mod isolation;
+mod ivr;
+pub mod journal;
+pub mod lead_preview;
+pub mod operations;
+pub mod outbound;
+pub mod pbx;
+pub mod quality;
+mod recording;
+mod row_keys;
+pub mod security;
+mod shared;
+pub mod statistics;
+pub mod step;
+pub mod store;
+pub mod table;
+pub mod tables;
+mod trunk;
+pub mod voicemail;
+pub mod wake;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::acd::callback::{CallbackIndex, CallbackRow};
+use strowger_model::acd::dispatch::Dispatch;
+use strowger_model::acd::outage::OutageRow;
+use strowger_model::acd::saved_position::SavedPositionRow;
+use strowger_model::acd::waiting_line::WaitingLine;
+use strowger_model::breaker::BreakerRow;
+use strowger_model::call::CallRow;
+use strowger_model::cluster::address::{AddressRow, NodeRow};
+use strowger_model::cluster::meta::MetaRow;
+use strowger_model::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_model::conversation::index::ConversationIndex;
+use strowger_model::conversation::sms::SmsPartsRow;
+use strowger_model::conversation::{AccountRow, ConversationRow};
+use strowger_model::crm::ErasureRow;
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::deadline::Deadline;
+use strowger_model::fax::FaxMailRow;
+use strowger_model::ids::{
+    AgentId, BlobId, CallId, Extension, HoursName, LegId, NodeId, QueueName, TenantId, TenantKey,
+    TrunkName, mint,
+};
+use strowger_model::operations::alarm::AcknowledgementRow;
+use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::dead_letter::DeadLetterRow;
+use strowger_model::operations::progress::JobCursor;
+use strowger_model::operations::quarantine::QuarantineRow;
+use strowger_model::operations::removed::RemovedRow;
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::pbx::blocklist::BlockRow;
+use strowger_model::pbx::business_hours::HoursRow;
+use strowger_model::pbx::forwarding::ForwardingRow;
+use strowger_model::pbx::phone::UnreachablePhoneRow;
+use strowger_model::pbx::provisioning::PhoneRow;
+use strowger_model::pbx::registration::RegistrationRow;
+use strowger_model::pbx::subscription::SubscriptionRow;
+use strowger_model::security::access::TokenRow;
+use strowger_model::security::ban::BanRow;
+use strowger_model::security::spending::{BillRow, SpendingRow};
+use strowger_model::security::usage::UsageRow;
+use strowger_model::security::user::UserRow;
+use strowger_model::site::Site;
+use strowger_model::site::row::SiteRow;
+use strowger_model::statistics::tally::StatsRow;
+use strowger_model::targets::TargetRow;
+use strowger_model::targets::canary::CanaryRow;
+use strowger_model::time::TimeMs;
+use strowger_model::trunk::TrunkRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+
+pub use self::shared::SharedState;
+use self::table::{RowTable, StoredTable};
+pub use self::wake::{NoopWakeSink, Wake, WakeSink};
+use crate::pbx::blf;
+use crate::statistics::count;
+
+/// The replicated state. Fields are read freely; only `apply` changes them.
+///
+/// To add a kind of row, declare it in [`crate::tables`] and give it a table here. The compiler then asks
+/// for its place in `tables`.
+#[derive(Debug, Default)]
+pub struct State {
+    /// Values that exist once.
+    pub meta: MetaRow,
+    /// The comparison of hashes made last.
+    pub compare: compare::CompareRow,
+    /// Nodes by number.
+    pub nodes: RowTable<NodeRow>,
+    /// Service addresses.
+    pub addresses: RowTable<AddressRow>,
+    /// Sites in force by tenant.
+    pub sites: RowTable<Arc<SiteRow>>,
+    /// Registrations that have bindings.
+    pub registrations: RowTable<RegistrationRow>,
+    /// Agents.
+    pub agents: RowTable<AgentRow>,
+    /// Live calls.
+    pub calls: RowTable<CallRow>,
+    /// Open conversations.
+    pub conversations: RowTable<ConversationRow>,
+    /// Channel accounts that have been used.
+    pub accounts: RowTable<AccountRow>,
+    /// The parts of concatenated inbound SMS.
+    pub sms_parts: RowTable<SmsPartsRow>,
+    /// Live figures of queues and agents.
+    pub figures: RowTable<StatsRow>,
+    /// Counts of this entry by quarters of an hour.
+    pub intervals: count::Intervals,
+    /// Trunks.
+    pub trunks: RowTable<TrunkRow>,
+    /// Circuit breakers of trunks and bots.
+    pub breakers: RowTable<BreakerRow>,
+    /// Voicemail PINs that were set by phone.
+    pub voicemail_pins: RowTable<strowger_model::voicemail::pin::VoicemailPinRow>,
+    /// How extensions use the trunks, for those that did.
+    pub usage: RowTable<UsageRow>,
+    /// Calls, minutes and money that were spent on calls outside, for those who have limits.
+    pub spending: RowTable<SpendingRow>,
+    /// Bills of live legs over trunks, for which somebody with limits pays.
+    pub bills: RowTable<BillRow>,
+    /// Sources that are held back.
+    pub bans: RowTable<BanRow>,
+    /// Phones that do not answer.
+    pub failing: RowTable<UnreachablePhoneRow>,
+    /// Opening hours.
+    pub hours: RowTable<HoursRow>,
+    /// Orphaned legs: legs of lost calls whose far ends are still to be told.
+    pub orphaned_legs: RowTable<OrphanedLegRow>,
+    /// Places kept for callers who left.
+    pub places: RowTable<SavedPositionRow>,
+    /// Callbacks that stand, by the call that took each.
+    pub callbacks: RowTable<CallbackRow>,
+    /// Callers who gave up and were not reached since, by the first call in which they did.
+    pub unreached: RowTable<AbandonedCallerRow>,
+    /// Access tokens that were not revoked.
+    pub tokens: RowTable<TokenRow>,
+    /// Users, by name.
+    pub users: RowTable<UserRow>,
+    /// Phones that get their settings from the exchange.
+    pub phones: RowTable<PhoneRow>,
+    /// Forwards and do not disturb, for extensions that have set some.
+    pub forwarding: RowTable<ForwardingRow>,
+    /// The caller blocklist.
+    pub blocklist: RowTable<BlockRow>,
+    /// Active outage notices.
+    pub outages: RowTable<OutageRow>,
+    /// The status of each checked target.
+    pub targets: RowTable<TargetRow>,
+    /// IVR canaries.
+    pub canaries: RowTable<CanaryRow>,
+    /// Received faxes that wait to be e-mailed.
+    pub fax_mail: RowTable<FaxMailRow>,
+    /// Phones that are told what an extension does.
+    pub subscriptions: RowTable<SubscriptionRow>,
+    /// Messages in mailboxes.
+    pub messages: RowTable<VoicemailRow>,
+    /// Campaigns that have tasks, or have had some.
+    pub campaigns: RowTable<CampaignRow>,
+    /// Lead lists.
+    pub lead_lists: RowTable<strowger_model::outbound::list::LeadList>,
+    /// How far the duties have come that one node carries out for all.
+    pub progress: RowTable<JobCursor>,
+    /// Open and overdue cases, for each kind that has some.
+    pub case_sums: RowTable<CaseSumRow>,
+    /// People who are being erased, or whom a node has not confirmed yet.
+    pub erasures: RowTable<ErasureRow>,
+    /// Rows of removed site objects, retained for a rollback.
+    pub removed: RowTable<RemovedRow>,
+    /// Messages that a webhook or CRM has rejected, oldest first.
+    pub dead_letters: RowTable<DeadLetterRow>,
+    /// Summaries of the job rows on disk.
+    pub job_queues: RowTable<strowger_model::operations::job::JobQueueRow>,
+    /// Cluster-wide alarms for which `alarm.raised` was emitted, by code and cause.
+    pub alarms: RowTable<NodeAlarm>,
+    /// Acknowledgements of alarms, by code.
+    pub acknowledgements: RowTable<AcknowledgementRow>,
+    /// Commands and deadlines that panicked, by kind.
+    pub quarantine: RowTable<QuarantineRow>,
+    /// Deadlines in order.
+    pub deadlines: BTreeSet<(TimeMs, Deadline)>,
+    /// Calls each extension's phone is in. Derived from `calls`.
+    pub occupied: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
+    /// Subscriptions to each extension. Derived from `subscriptions`.
+    pub watched: blf::WatcherIndex,
+    /// Derived from `callbacks`.
+    pub callback_index: CallbackIndex,
+    /// When the first of the hours are to be looked at. Derived from `hours`.
+    pub hours_due: Option<TimeMs>,
+    /// Waiting calls by place. Derived from `calls`.
+    pub waiting: BTreeMap<TenantKey<QueueName>, BTreeMap<u64, CallId>>,
+    /// The same calls in the order of service. Derived from `calls`.
+    pub lines: BTreeMap<TenantKey<QueueName>, WaitingLine>,
+    /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
+    pub channels: BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>>,
+    /// Calls each extension has over trunks. Derived from `calls`.
+    pub outward: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
+    /// Live emergency calls. Derived from `calls`.
+    pub emergencies: BTreeSet<CallId>,
+    /// Those of them that have to be dialled. Derived from `calls`.
+    pub undialled: BTreeSet<CallId>,
+    /// Live calls that have moved to another node or address. Derived from `calls`.
+    pub moved: BTreeSet<CallId>,
+    /// Live legs that have joined another call than the one they began in. Derived from `calls`.
+    pub joined: BTreeMap<LegId, CallId>,
+    /// Agents by the extension they work at. Derived from `agents`.
+    pub stations: BTreeMap<TenantKey<Extension>, BTreeSet<AgentId>>,
+    /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
+    /// `registrations`.
+    pub dispatch: Dispatch,
+    /// Derived from `conversations` and the same rows.
+    pub conversation_index: ConversationIndex,
+    /// How far old call records are deleted.
+    pub pruned: crate::operations::PruneCursors,
+    /// Everything that the entry being applied has touched.
+    pub batch: store::Batch,
+    /// The steps that it skips after a panic.
+    pub isolation: isolation::Isolation,
+}
+
+impl State {
+    /// Every table, in the order in which changes are written. The hash of the state depends on
+    /// this order.
+    pub fn tables(&mut self) -> [&mut dyn StoredTable; 46] {
+        // Every field is named here, so that none can be forgotten.
+        let Self {
+            nodes,
+            addresses,
+            sites,
+            registrations,
+            agents,
+            calls,
+            conversations,
+            accounts,
+            sms_parts,
+            figures,
+            intervals,
+            trunks,
+            breakers,
+            voicemail_pins,
+            usage,
+            spending,
+            bills,
+            bans,
+            failing,
+            hours,
+            orphaned_legs,
+            places,
+            callbacks,
+            unreached,
+            tokens,
+            users,
+            phones,
+            forwarding,
+            blocklist,
+            outages,
+            targets,
+            canaries,
+            fax_mail,
+            subscriptions,
+            messages,
+            campaigns,
+            progress,
+            case_sums,
+            erasures,
+            removed,
+            dead_letters,
+            alarms,
+            acknowledgements,
+            quarantine,
+            job_queues,
+            lead_lists,
+            // Stored in other ways.
+            meta: _,
+            compare: _,
+            deadlines: _,
+            batch: _,
+            isolation: _,
+            // Derived from rows.
+            occupied: _,
+            watched: _,
+            callback_index: _,
+            hours_due: _,
+            waiting: _,
+            lines: _,
+            channels: _,
+            outward: _,
+            emergencies: _,
+            undialled: _,
+            moved: _,
+            joined: _,
+            stations: _,
+            dispatch: _,
+            conversation_index: _,
+            pruned: _,
+        } = self;
+        [
+            nodes,
+            addresses,
+            sites,
+            registrations,
+            agents,
+            calls,
+            conversations,
+            accounts,
+            sms_parts,
+            figures,
+            intervals,
+            trunks,
+            breakers,
+            voicemail_pins,
+            usage,
+            spending,
+            bills,
+            bans,
+            failing,
+            hours,
+            orphaned_legs,
+            places,
+            callbacks,
+            unreached,
+            tokens,
+            users,
+            phones,
+            forwarding,
+            blocklist,
+            outages,
+            targets,
+            canaries,
+            fax_mail,
+            subscriptions,
+            messages,
+            campaigns,
+            progress,
+            case_sums,
+            erasures,
+            removed,
+            dead_letters,
+            alarms,
+            acknowledgements,
+            quarantine,
+            job_queues,
+            lead_lists,
+        ]
+    }
+
+    /// The tenant a SIP domain belongs to. The domain may be the one that the tenant had first, a service
+    /// address or the public address.
+    pub fn tenant_of(&self, domain: &str) -> Option<&Arc<SiteRow>> {
+        let named = self.sites.values().find(|row| {
+            let own = [row.site.domain.as_str(), row.site.realm()];
+            own.iter().any(|one| one.eq_ignore_ascii_case(domain))
+        });
+        named.or_else(|| {
+            let address = domain.trim_matches(['[', ']']).parse::<IpAddr>().ok()?;
+            let is_public = |row: &&Arc<SiteRow>| {
+                let public = row.site.public.as_ref();
+                public.is_some_and(|public| public.address == address)
+            };
+            let behind = self.sites.values().find(is_public);
+            behind.or_else(|| self.addresses.get(&address).and_then(|_| self.first_site()))
+        })
+    }
+
+    /// True once this feature level is in force. Until then `apply` must write exactly what the
+    /// previous release writes.
+    pub fn has_level(&self, level: u32) -> bool {
+        self.meta.feature_level >= level
+    }
+
+    /// The date as far as running time or an operator has proven it. Nothing is deleted by any other time.
+    pub fn retention_now(&self) -> TimeMs {
+        let clock = &self.meta.clock;
+        self.meta
+            .now
+            .before(clock.lag_ms)
+            .before(clock.unconfirmed_ms)
+    }
+
+    /// The proven age of a row dated `at`, in ms. `id` is given if it was minted at that time.
+    pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
+        self.retention_now()
+            .since(self.meta.clock.written_at(id, at))
+    }
+
+    /// The site of the first tenant, for callers that have no tenant of their own.
+    pub fn first_site(&self) -> Option<&Arc<SiteRow>> {
+        self.sites.values().next()
+    }
+
+    /// The site of a tenant.
+    pub fn site(&self, tenant: &TenantId) -> Option<&Arc<Site>> {
+        self.sites.get(tenant).map(|row| &row.site)
+    }
+
+    /// The blobs that every node and every backup needs.
+    pub fn needed_blobs(&self) -> BTreeSet<BlobId> {
+        let of_sites = self
+            .sites
+            .values()
+            .flat_map(|row| row.site.blobs.keys().copied());
+        of_sites
+            .chain(self.outages.values().map(|row| row.notice))
+            .collect()
+    }
+
+    /// The node that holds a service address.
+    pub fn holder(&self, address: IpAddr) -> Option<NodeId> {
+        self.addresses.get(&address).and_then(|row| row.holder)
+    }
+
+    /// When the next deadline is due.
+    pub fn next_deadline(&self) -> Option<TimeMs> {
+        self.deadlines.first().map(|(due, _)| *due)
+    }
+
+    /// Calls that wait in a queue, by arrival.
+    pub fn waiting_calls(&self, queue: &TenantKey<QueueName>) -> impl Iterator<Item = &CallRow> {
+        let places = self
+            .waiting
+            .get(queue)
+            .into_iter()
+            .flat_map(BTreeMap::values);
+        let calls = places.filter_map(|call| self.calls.get(call));
+        calls.filter(|call| call.is_waiting())
+    }
+
+    /// Number of calls that have a place in a queue: those that wait, and those whose agent has
+    /// answered and still hears the announcement about the caller.
+    pub fn waiting_count(&self, queue: &TenantKey<QueueName>) -> u64 {
+        let count = self.waiting.get(queue).map_or(0, BTreeMap::len);
+        u64::try_from(count).unwrap_or(u64::MAX)
+    }
+
+    /// Calls a node owns.
+    pub fn calls_of(&self, node: NodeId) -> impl Iterator<Item = &CallRow> {
+        self.calls.values().filter(move |call| call.owner == node)
+    }
+
+    /// Live calls that have moved to another node or address. There are none before a node dies or is drained.
+    pub fn moved_calls(&self) -> impl Iterator<Item = &CallRow> {
+        self.moved.iter().filter_map(|call| self.calls.get(call))
+    }
+
+    /// True when a leg to this extension has somewhere to go.
+    pub fn is_reachable(&self, extension: &TenantKey<Extension>) -> bool {
+        let now = self.meta.now;
+        let registered = self.registrations.get(extension);
+        registered.is_some_and(|row| row.bindings.iter().any(|one| one.expires_at > now))
+            || self.has_static_contact(extension)
+    }
+
+    /// True when this extension is a device that does not register.
+    pub(crate) fn has_static_contact(&self, extension: &TenantKey<Extension>) -> bool {
+        self.site(&extension.0)
+            .and_then(|site| site.extensions.get(&extension.1))
+            .is_some_and(|spec| spec.contact.is_some())
+    }
+
+    /// A fresh id of the entry being applied.
+    pub fn mint_id(&mut self) -> u64 {
+        let n = self.batch.minted;
+        self.batch.minted = n.saturating_add(1);
+        mint(self.meta.index, n)
+    }
+
+    /// True when these hours of a tenant are open.
+    pub fn is_open(&self, tenant: &TenantId, hours: &HoursName) -> bool {
+        let row = self.hours.get(&(tenant.clone(), hours.clone()));
+        row.is_some_and(|row| row.is_open(self.meta.now))
+    }
+}

@@ -1,0 +1,80 @@
+//! Operations: queries of the state.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use strowger_model::command::Command;
+use strowger_model::ids::{CallId, TenantId};
+use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
+use strowger_model::operations::restore_hold::{HeldWork, RestoreHoldChange};
+use strowger_model::ports::{FEATURE_LEVEL, Table};
+use strowger_model::time::TimeMs;
+
+use crate::State;
+
+impl State {
+    /// False if the receiver has left the site, or now serves another client.
+    pub fn can_resend(&self, row: &DeadLetterRow) -> bool {
+        self.site(&row.tenant)
+            .is_some_and(|site| match &row.delivery {
+                Delivery::Event {
+                    webhook, client, ..
+                } => site
+                    .webhooks
+                    .get(webhook)
+                    .is_some_and(|spec| spec.client == *client),
+                Delivery::Call { crm, .. } => {
+                    site.crms.get(crm).is_some_and(|spec| spec.calls.is_some())
+                }
+            })
+    }
+}
+
+/// The first commands of a cluster that is restored at the wall-clock time `now`, from data of any feature level.
+///
+/// `Refounded` leaves no node, so nothing is dialled before the hold begins. Operators see the hold with
+/// `strowger restore status`, and end it with `strowger restore resume`.
+///
+/// The e-mail connector recognises erased senders by the marks in `Table::Erasure` and `Table::Erased`. A restore must
+/// therefore keep the marks of all later erasures and their key, even of people who are not in the restored data.
+pub fn restore_commands(now: TimeMs) -> [Command; 3] {
+    [
+        Command::Refounded,
+        Command::Raise {
+            level: FEATURE_LEVEL,
+        },
+        Command::RestoreHold(RestoreHoldChange::Begin(now)),
+    ]
+}
+
+impl State {
+    /// The callbacks that are held.
+    pub fn held_callbacks(&self) -> Vec<CallId> {
+        let (hold, ids) = (&self.meta.restore_hold, self.callbacks.keys().copied());
+        ids.filter(|id| hold.covers(&HeldWork::Callbacks, id.index()))
+            .collect()
+    }
+
+    /// The number of voicemails and faxes from before the restore that have not been e-mailed.
+    pub fn held_mail(&self) -> usize {
+        let voicemail = self.messages.values().filter(|row| row.is_to_mail);
+        let faxes = self.fax_mail.values().map(|row| row.id.index());
+        let all = voicemail.map(|row| row.id.index()).chain(faxes);
+        all.filter(|index| *index <= self.meta.restore_hold.index)
+            .count()
+    }
+}
+
+/// The last deleted keys. They save reading over tombstones and change no result, so they differ between nodes and are
+/// not shown with the state.
+#[derive(Default)]
+pub struct PruneCursors {
+    pub tables: BTreeMap<Table, Vec<u8>>,
+    pub tasks: BTreeMap<TenantId, Vec<u8>>,
+}
+
+impl fmt::Debug for PruneCursors {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("Pruned")
+    }
+}

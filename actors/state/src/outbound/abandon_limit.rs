@@ -1,0 +1,66 @@
+//! How many surplus calls the abandon limit allows.
+
+use strowger_model::call::CallRow;
+use strowger_model::ids::{AgentId, CampaignName, TenantKey};
+use strowger_model::limits;
+use strowger_model::outbound::compliance::PredictiveCallStatus;
+use strowger_model::site::CampaignSpec;
+
+use crate::State;
+
+impl State {
+    /// A campaign's configuration.
+    pub fn campaign_spec(&self, (tenant, name): &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
+        self.site(tenant)?.campaign(name)
+    }
+
+    /// How many more surplus calls a campaign may start now.
+    pub fn surplus_allowance(&self, key: &TenantKey<CampaignName>) -> u64 {
+        let (Some(site), Some(spec), Some(row)) = (
+            self.site(&key.0),
+            self.campaign_spec(key),
+            self.campaigns.get(key),
+        ) else {
+            return 0;
+        };
+        let latest_end = self.meta.now.plus(limits::PERIOD_GUARD_MS);
+        row.dialer.abandon_budget(
+            spec.dialer.abandon_max_percent,
+            site.tariff.periods(latest_end).day,
+            if self.has_level(3) {
+                self.markable_calls(key)
+            } else {
+                0
+            },
+        )
+    }
+
+    /// The surplus calls, of any campaign, that may still need one of these agents.
+    pub fn surplus_calls_for<'a>(
+        &'a self,
+        agents: &'a [TenantKey<AgentId>],
+    ) -> impl Iterator<Item = &'a CallRow> {
+        let invites = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
+            let own = self
+                .site(&agent.0)
+                .and_then(|site| site.agents.get(&agent.1));
+            let both = self
+                .campaign_spec(key)
+                .zip(own)
+                .filter(|_| key.0 == agent.0);
+            both.is_some_and(|(spec, own)| spec.admits_agent(&agent.1, own))
+        };
+        self.campaigns
+            .iter()
+            .filter(move |(key, row)| {
+                !row.dialer.surplus.is_empty() && agents.iter().any(|agent| invites(key, agent))
+            })
+            .flat_map(|(_, row)| &row.dialer.surplus)
+            .filter_map(|id| self.calls.get(id))
+            .filter(|call| {
+                !call.is_over()
+                    && (call.pacing_result() == Some(PredictiveCallStatus::Ringing)
+                        || call.needs_agent())
+            })
+    }
+}

@@ -1,0 +1,155 @@
+//! Which agents and campaigns are ready for an outbound call.
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::command::Rejection;
+use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TenantKey};
+use strowger_model::limits;
+use strowger_model::outbound::task::{keys, tasks_by_index};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{CampaignSpec, DiallingMode};
+use strowger_model::time::TimeMs;
+
+use crate::State;
+use crate::pbx::station::unknown_agent;
+
+/// An agent who is to get a task.
+pub struct Taker {
+    pub key: TenantKey<AgentId>,
+    /// The station.
+    pub station: TenantKey<Extension>,
+}
+
+impl State {
+    /// Refuses an agent who can take no task now. `call` is the one in which the agent asks, if it is one.
+    pub fn task_taker(
+        &self,
+        key: &TenantKey<AgentId>,
+        call: Option<CallId>,
+    ) -> Result<Taker, Rejection> {
+        self.check_signed_in(key)?;
+        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        let (tenant, id) = key;
+        if let Some(reason) = &agent.paused {
+            return Err(Rejection::Conflict(format!(
+                "agent {id} is paused: {reason}"
+            )));
+        }
+        let waiting = self.waiting_callers_for(key);
+        if waiting > 0 {
+            return Err(Rejection::CallersWait(waiting));
+        }
+        self.check_can_end_wrap_up(key)?;
+        let station = agent.extension.clone();
+        let station = station.map(|extension| (tenant.clone(), extension));
+        let station = station.ok_or_else(|| {
+            Rejection::Conflict(format!(
+                "agent {id} works at no extension, which is needed to call"
+            ))
+        })?;
+        let is_free = matches!(
+            agent.activity,
+            AgentActivity::Idle | AgentActivity::WrapUp(_)
+        );
+        if !is_free || self.has_other_call(&station, call) {
+            return Err(Rejection::Conflict(format!("agent {id} has a call")));
+        }
+        let key = key.clone();
+        Ok(Taker { key, station })
+    }
+
+    /// Callers who wait in the queues of an agent, are offered to nobody, and could be served by this one.
+    pub fn waiting_callers_for(&self, key: &TenantKey<AgentId>) -> u64 {
+        let site = self.site(&key.0);
+        let spec = site.and_then(|site| site.agents.get(&key.1));
+        let queues = self
+            .agents
+            .get(key)
+            .into_iter()
+            .flat_map(|agent| agent.staffed_queues(spec));
+        let waiting = queues.map(|queue| {
+            let queue = (key.0.clone(), queue.clone());
+            let heard = self
+                .waiting_calls(&queue)
+                .filter(|call| call.silent_guest_leg().is_none());
+            let own = heard.filter(|call| {
+                let pool = call.visit.as_ref().and_then(|visit| {
+                    let is_open = visit.offers.is_empty() && visit.missed_by(&key.1).is_none();
+                    let is_for =
+                        visit.meant_until.is_none() || visit.preferred.as_ref() == Some(&key.1);
+                    let pool = self.dispatch.pool_of(&queue, visit.step)?;
+                    self.dispatch.pool(pool).filter(|_| is_open && is_for)
+                });
+                pool.is_some_and(|pool| pool.members.contains(&key.1))
+            });
+            own.count()
+        });
+        u64::try_from(waiting.sum::<usize>()).unwrap_or(u64::MAX)
+    }
+
+    /// True if an agent may be given a campaign call now.
+    pub(crate) fn can_take_task(&self, agent: &TenantKey<AgentId>) -> bool {
+        self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
+    }
+
+    /// The agents who could take a call of a campaign now, longest idle first.
+    pub fn ready_for_campaign(&self, key: &TenantKey<CampaignName>) -> Vec<TenantKey<AgentId>> {
+        let spec = self.campaign_spec(key);
+        let ready = self.campaign_agents(key).filter(|(agent, _)| {
+            self.can_take_task(agent)
+                && spec.is_some_and(|spec| !self.is_blended_out(agent, &key.1, spec))
+        });
+        let mut ready: Vec<_> = ready.collect();
+        ready.sort_by_key(|(_, row)| row.idle_since);
+        ready.into_iter().map(|(agent, _)| agent.clone()).collect()
+    }
+
+    /// The progressive campaigns in which an agent takes part.
+    pub fn progressive_campaigns(
+        &self,
+        (tenant, id): &TenantKey<AgentId>,
+    ) -> impl Iterator<Item = (&CampaignName, &CampaignSpec)> {
+        self.site(tenant).into_iter().flat_map(move |site| {
+            site.records.campaigns.iter().filter(move |(_, spec)| {
+                spec.pace == DiallingMode::Progressive
+                    && site
+                        .agents
+                        .get(id)
+                        .is_some_and(|agent| spec.admits_agent(id, agent))
+            })
+        })
+    }
+
+    /// Those of them from which the agent may be given a call now.
+    pub fn dialable_campaigns(&self, agent: &TenantKey<AgentId>) -> Vec<CampaignName> {
+        let is_free = self.can_take_task(agent)
+            && self
+                .surplus_calls_for(std::slice::from_ref(agent))
+                .next()
+                .is_none();
+        let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
+            return Vec::new();
+        };
+        let open = self.progressive_campaigns(agent).filter(|(name, spec)| {
+            self.is_campaign_active(site, name, spec) && !self.is_blended_out(agent, name, spec)
+        });
+        open.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+/// When the first task of these campaigns is due that this agent could take.
+pub fn next_task_due(
+    rows: &(impl RowsRead + ?Sized),
+    (tenant, agent): &TenantKey<AgentId>,
+    campaigns: &[CampaignName],
+) -> Option<TimeMs> {
+    let promised = keys::promised(tenant, agent);
+    let promised = tasks_by_index(rows, tenant, (&promised, None), limits::TASKS_OF_ONE);
+    let promised = promised
+        .iter()
+        .filter(|task| campaigns.contains(&task.campaign));
+    let listed = campaigns.iter().filter_map(|name| {
+        let first = rows.scan(Table::TaskIndex, &keys::waiting(tenant, name), None, 1);
+        keys::time_of(&first.first()?.0)
+    });
+    promised.map(|task| task.due).chain(listed).min()
+}

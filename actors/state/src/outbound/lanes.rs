@@ -1,0 +1,84 @@
+//! Queries about lead lists, and when their next lead is due.
+
+use strowger_model::ids::{CampaignName, ListId, TenantId};
+use strowger_model::outbound::list::{Lane, LeadList};
+use strowger_model::outbound::task::Task;
+use strowger_model::security::tenure::NameKind;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+
+impl State {
+    /// A campaign's lists, oldest first.
+    pub fn lists_of<'s>(
+        &'s self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+    ) -> impl Iterator<Item = &'s LeadList> + use<'s> {
+        let key = |id| (tenant.clone(), campaign.clone(), ListId(id));
+        self.lead_lists
+            .range(key(0)..=key(u64::MAX))
+            .map(|(_, list)| list)
+    }
+
+    /// The list that an import with this name extends.
+    pub fn list_named(
+        &self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+        name: &str,
+    ) -> Option<&LeadList> {
+        self.lists_of(tenant, campaign).find(|list| {
+            list.name == name
+                && !list.is_deleted()
+                && self.is_current_custody(tenant, campaign, list.id.0)
+        })
+    }
+
+    /// False for a list or task from when its campaign's name belonged to another client or queue.
+    pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
+        let term = |id| {
+            self.sites
+                .get(tenant)?
+                .tenures
+                .term_at(NameKind::Campaign, campaign.as_str(), id)
+        };
+        term(id).zip(term(u64::MAX)).is_none_or(|(then, now)| {
+            then.custody == now.custody || then.ownership == now.ownership
+        })
+    }
+
+    /// A lead's list.
+    pub fn list_of(&self, task: &Task) -> Option<&LeadList> {
+        self.lead_lists.get(&task.list_key()?)
+    }
+
+    /// The lanes of a campaign's active lists.
+    pub fn active_lanes<'s>(
+        &'s self,
+        tenant: &TenantId,
+        campaign: &CampaignName,
+    ) -> impl Iterator<Item = (&'s LeadList, &'s Lane)> + use<'s> {
+        let now = self.meta.now;
+        self.lists_of(tenant, campaign)
+            .filter(move |list| list.is_active(now))
+            .flat_map(|list| list.lanes.iter().map(move |lane| (list, lane)))
+    }
+
+    /// When the first lead on a campaign's lists is due.
+    pub fn next_lead_due(&self, tenant: &TenantId, campaign: &CampaignName) -> Option<TimeMs> {
+        self.active_lanes(tenant, campaign)
+            .map(|(_, lane)| lane.ready_at())
+            .min()
+    }
+
+    /// True if leads are due, and the dialer has found all of them outside their calling hours.
+    pub fn awaits_calling_hours(&self, tenant: &TenantId, campaign: &CampaignName) -> bool {
+        let now = self.meta.now;
+        self.active_lanes(tenant, campaign)
+            .filter(|(_, lane)| lane.due <= now)
+            .map(|(_, lane)| lane.closed_until)
+            .min()
+            .is_some_and(|until| until > now)
+    }
+}

@@ -1,0 +1,156 @@
+//! Outbound campaigns: queries of the state.
+
+mod abandon_limit;
+mod admission;
+pub mod dialer;
+mod hours;
+mod lanes;
+mod predictive;
+
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::breaker::CallProvider;
+use strowger_model::conversation::{ConversationRow, Message, MessageSender};
+use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TaskId, TenantId, TenantKey};
+use strowger_model::number::E164;
+use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
+use strowger_model::outbound::task::read_task;
+use strowger_model::site::CampaignSpec;
+use strowger_model::time::TimeMs;
+
+use crate::State;
+
+impl State {
+    /// True if this service level crosses the threshold that currently applies.
+    pub fn crosses_blend_threshold(
+        &self,
+        key: &TenantKey<CampaignName>,
+        sl_permille: Option<u64>,
+    ) -> bool {
+        let is_blended = self.campaigns.get(key).is_some_and(|row| row.is_blended);
+        self.campaign_spec(key)
+            .is_some_and(|spec| spec.dialer.blends(is_blended, sl_permille) != is_blended)
+    }
+
+    /// True while an agent has left a campaign for inbound calls.
+    pub fn is_blended_out(
+        &self,
+        agent: &TenantKey<AgentId>,
+        name: &CampaignName,
+        spec: &CampaignSpec,
+    ) -> bool {
+        if spec.dialer.blend_below_percent.is_none() {
+            return false;
+        }
+        let row = self.campaigns.get(&(agent.0.clone(), name.clone()));
+        let own = self
+            .site(&agent.0)
+            .and_then(|site| site.agents.get(&agent.1));
+        let mut queues = self
+            .agents
+            .get(agent)
+            .into_iter()
+            .flat_map(|row| row.staffed_queues(own));
+        row.is_some_and(|row| row.is_blended)
+            && queues.any(|queue| Some(queue) == spec.queue.as_ref())
+    }
+}
+
+/// Calls of the entry being applied that concern campaigns.
+#[derive(Debug, Default)]
+pub struct PendingTaskCalls {
+    /// Phones that have dialled the code for the next task, with the calls in which they wait for it.
+    pub asks: Vec<(CallId, TenantKey<Extension>)>,
+    /// Callers who want no more calls, as they have said in a flow.
+    pub opt_outs: Vec<(TenantId, E164, CallId)>,
+    /// Surplus calls that have reached an agent.
+    pub connected: Vec<CallId>,
+    /// Survey calls that may have a new answer.
+    pub respondents: Vec<CallId>,
+    /// Spent attempts that have turned out to be a provider's fault.
+    pub refunds: Vec<(TenantKey<CallProvider>, TaskId, CallId)>,
+    /// Records of the entry that were looked at.
+    pub records: usize,
+    /// A step of the lists' bulk operations is due.
+    pub sweeps_lists: bool,
+}
+
+/// True if a customer who was put on a list then may not be put there again yet.
+pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
+    spec.repeat_ms
+        .is_none_or(|repeat_ms| now.since(at) < repeat_ms)
+}
+
+impl State {
+    /// A campaign's calls in wrap-up. Each may yet be marked, so it earns no abandon allowance.
+    pub(crate) fn markable_calls(&self, (tenant, campaign): &TenantKey<CampaignName>) -> u64 {
+        let markable = self.agents.values().filter(|agent| {
+            matches!(agent.activity, AgentActivity::WrapUp(_))
+                && agent.tenant == *tenant
+                && agent.workplace.last.as_ref().is_some_and(|last| {
+                    last.task
+                        .as_ref()
+                        .is_some_and(|task| task.campaign == *campaign)
+                        && last.outcome.as_deref() != Some(MACHINE_OUTCOME)
+                })
+        });
+        markable.map(|_| 1).sum()
+    }
+}
+
+/// The message header that names its task.
+pub const TASK_HEADER: &str = "task";
+
+impl State {
+    /// Until when a carrier may deliver a campaign message, at most `limit`. `None` for other messages.
+    pub fn delivery_deadline(
+        &self,
+        rows: &dyn strowger_model::ports::RowsRead,
+        row: &ConversationRow,
+        message: &Message,
+        limit: TimeMs,
+    ) -> Option<TimeMs> {
+        let (site, task) = (
+            self.site(&row.tenant)?,
+            read_task(rows, &row.tenant, task_id(message)?)?,
+        );
+        let limit = task.data.appointment.map_or(limit, |at| at.min(limit));
+        Some(self.calling_hours_close_at(
+            site,
+            site.campaign(&task.campaign)?,
+            task.number,
+            &task.lead.time_zones,
+            limit,
+        ))
+    }
+}
+
+/// The task of a campaign message.
+pub fn task_id(message: &Message) -> Option<strowger_model::ids::TaskId> {
+    message
+        .content
+        .headers
+        .get(TASK_HEADER)
+        .filter(|_| message.sender == MessageSender::Automatic)?
+        .parse()
+        .ok()
+}
+
+impl State {
+    /// The agents of a campaign who are signed in and have not asked for Not ready.
+    pub fn campaign_agents<'a>(
+        &'a self,
+        key: &'a TenantKey<CampaignName>,
+    ) -> impl Iterator<Item = (&'a TenantKey<AgentId>, &'a AgentRow)> {
+        let both = self.site(&key.0).zip(self.campaign_spec(key));
+        self.agents.iter().filter(move |((tenant, id), row)| {
+            row.signed_in
+                && row.paused.is_none()
+                && *tenant == key.0
+                && both.is_some_and(|(site, spec)| {
+                    site.agents
+                        .get(id)
+                        .is_some_and(|own| spec.admits_agent(id, own))
+                })
+        })
+    }
+}

@@ -1,0 +1,115 @@
+//! The index of BLF subscriptions, and the state of feature keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use strowger_model::ids::{CallId, Extension, NodeId, TenantKey};
+use strowger_model::pbx::blf::BlfToggle;
+use strowger_model::pbx::dial_plan::FeatureCode;
+use strowger_model::pbx::subscription::{SubscriptionKey, SubscriptionRow};
+use strowger_model::site::Site;
+
+use crate::State;
+
+/// Subscriptions by the extension that they watch.
+pub type WatcherIndex = BTreeMap<TenantKey<Extension>, BTreeSet<SubscriptionKey>>;
+
+impl State {
+    /// True for a number that a phone can subscribe to.
+    pub fn is_watchable(&self, site: &Site, number: &Extension) -> bool {
+        site.extensions.contains_key(number)
+            || site.night_mode_hours(number.as_str()).is_some()
+            || self.has_level(2)
+                && (site.parking.contains_key(number.as_str())
+                    || BlfToggle::parse(site, number.as_str()).is_some())
+    }
+
+    /// True while the BLF key of a parking slot, of night mode or of a [`BlfToggle`] is lit.
+    pub fn is_feature_lit(&self, (tenant, number): &TenantKey<Extension>) -> bool {
+        let Some(site) = self.site(tenant) else {
+            return false;
+        };
+        if let Some(hours) = site.night_mode_hours(number.as_str()) {
+            return !self.is_open(tenant, hours);
+        }
+        if site.parking.contains_key(number.as_str()) {
+            return self.parked_call(tenant, number.as_str()).is_some();
+        }
+        BlfToggle::parse(site, number.as_str()).is_some_and(|(toggle, extension)| {
+            self.is_toggled(toggle, &(tenant.clone(), extension))
+        })
+    }
+
+    /// True while an extension is in this state.
+    pub fn is_toggled(&self, toggle: BlfToggle, extension: &TenantKey<Extension>) -> bool {
+        let agent = || {
+            self.agents
+                .get(&(extension.0.clone(), self.signed_in_at(extension)?))
+        };
+        match toggle {
+            BlfToggle::Dnd => self
+                .forwarding
+                .get(extension)
+                .is_some_and(|row| row.do_not_disturb),
+            BlfToggle::SignedIn => agent().is_some(),
+            BlfToggle::NotReady => agent().is_some_and(|row| row.paused.is_some()),
+        }
+    }
+
+    /// The feature code that an extension means by pressing one of its own BLF keys.
+    pub fn toggle_code<'s>(
+        &self,
+        site: &'s Site,
+        by: &Extension,
+        dialled: &str,
+    ) -> Option<&'s str> {
+        let (toggle, extension) = BlfToggle::parse(site, dialled)?;
+        if extension != *by || FeatureCode::for_site(site, dialled).is_some() {
+            return None;
+        }
+        let (on, off) = toggle.codes(site);
+        Some(
+            if self.is_toggled(toggle, &(site.tenant.clone(), extension)) {
+                off
+            } else {
+                on
+            },
+        )
+    }
+
+    /// The node that tells a phone, and the service address from which it does: the one at which the
+    /// phone subscribed, or another one if no node can have that.
+    pub fn notifier(&self, row: &SubscriptionRow) -> Option<(NodeId, IpAddr)> {
+        let holder = self.holder(row.address);
+        let holder = holder.map(|holder| (holder, row.address));
+        holder.or_else(|| {
+            let turn = CallId(row.begun);
+            let (address, _, holder) = self.anchor_elsewhere(turn, NodeId::default())?;
+            Some((holder, address))
+        })
+    }
+
+    /// The extensions that phones watch.
+    pub fn watched_extensions(&self) -> impl Iterator<Item = &TenantKey<Extension>> {
+        self.watched.keys()
+    }
+
+    /// The subscriptions to an extension.
+    pub fn watchers(
+        &self,
+        extension: &TenantKey<Extension>,
+    ) -> impl Iterator<Item = &SubscriptionRow> {
+        let keys = self.watched.get(extension).into_iter().flatten();
+        keys.filter_map(|key| self.subscriptions.get(key))
+    }
+
+    /// The subscriptions to each extension, as the rows have them.
+    pub fn build_watcher_index(&self) -> WatcherIndex {
+        let mut derived = WatcherIndex::new();
+        for (key, row) in &self.subscriptions {
+            let watched = (row.tenant.clone(), row.watched.clone());
+            derived.entry(watched).or_default().insert(key.clone());
+        }
+        derived
+    }
+}

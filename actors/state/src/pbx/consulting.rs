@@ -1,0 +1,54 @@
+//! Whether a party may start a consultation call.
+
+use strowger_model::call::CallRow;
+use strowger_model::call::stage::InCallDtmfMode;
+use strowger_model::ids::LegId;
+
+use crate::State;
+
+impl State {
+    /// True if the keys of this phone can begin a question. Those of a device that the site knows by
+    /// its address alone cannot: anybody may press them at a door station.
+    pub fn may_ask(&self, call: &CallRow, leg: LegId) -> bool {
+        let party = call.leg(leg).map(|leg| self.party_at(call, leg));
+        let extension = party.and_then(|party| party.extension);
+        let is_device = |own| self.is_fixed_device(&(call.tenant.clone(), own));
+        // An outside phone has proved no identity, and must not get dial tone.
+        let is_external = call.leg(leg).is_some_and(|leg| leg.external.is_some());
+        !is_external && self.can_transfer(call, leg) && !extension.is_some_and(is_device)
+    }
+
+    /// The meaning of the keys that the phone of a leg presses now; `None` if they are for the other
+    /// party alone.
+    pub fn in_call_dial_mode(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
+        if call.is_dialling_consult(leg) {
+            return Some(InCallDtmfMode::Number);
+        }
+        if let Some(pin) = self.hot_desk_pin(call, leg) {
+            return Some(InCallDtmfMode::AgentPin(pin.clone()));
+        }
+        if let Some(mode) = self.pin_for(call, leg) {
+            return Some(mode);
+        }
+        let codes = &self.site(&call.tenant)?.codes;
+        let asks = call.consulting_leg() == Some(leg);
+        let takes_back = asks || call.transferor_leg() == Some(leg);
+        let own = [
+            (&codes.transfer, takes_back || self.may_ask(call, leg)),
+            (&codes.join, asks),
+            (&codes.record, self.can_toggle_recording(call, leg)),
+        ];
+        let own = own
+            .into_iter()
+            .filter(|(code, may)| *may && !code.is_empty());
+        let own = own.map(|(code, _)| code.clone());
+        let controls = call
+            .moderation()
+            .into_iter()
+            .flat_map(|room| room.controls(leg));
+        let own = own.chain(controls.map(|code| (*code).to_owned()));
+        let own = own.chain(self.room_opt_out_digit(call, leg));
+        let own: Vec<String> = own.chain(self.secure_dtmf_codes(call, leg)).collect();
+        (!own.is_empty()).then_some(InCallDtmfMode::Codes(own))
+    }
+}

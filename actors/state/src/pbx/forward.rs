@@ -1,0 +1,71 @@
+//! The diversion history of a forwarded call.
+
+use strowger_model::call::{CallRow, ForwardInfo, ForwardReason, LegRole, LegRow};
+use strowger_model::ids::Extension;
+use strowger_model::pbx::calls::is_ringing_leg;
+
+use crate::State;
+
+/// True while a party rings to which this extension has forwarded the call.
+pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
+    let mut rung = call.legs.iter().filter(|leg| is_ringing_leg(leg));
+    rung.any(|leg| {
+        let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
+        forwarders.into_iter().flatten().any(|one| one.by == *by)
+    })
+}
+
+/// An extension that forwarded a call, as a far end is shown it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiversionEntry {
+    /// Its number.
+    pub number: String,
+    /// Why it did.
+    pub why: ForwardReason,
+}
+
+impl State {
+    /// The extensions that forwarded a call to the far end of a leg, the first one first. Beyond a
+    /// trunk they have the numbers that callers have there.
+    pub fn diversions(&self, call: &CallRow, leg: &LegRow) -> Vec<DiversionEntry> {
+        let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
+        let trunk = match leg.transport_role() {
+            LegRole::Trunk(name, _) => {
+                let site = self.site(&call.tenant);
+                site.and_then(|site| Some((site, site.trunks.get(name)?)))
+            }
+            LegRole::Caller
+            | LegRole::Extension(_)
+            | LegRole::Agent(_)
+            | LegRole::Supervisor(_) => None,
+        };
+        let shown = |number: &str| match trunk {
+            Some((site, trunk)) => site.outbound_caller_id(trunk, number),
+            None => number.to_owned(),
+        };
+        let forwarders = forwarders.into_iter().flatten();
+        let diverted = forwarders.map(|one| DiversionEntry {
+            number: shown(one.by.as_str()),
+            why: one.why,
+        });
+        let mut diverted: Vec<DiversionEntry> = diverted.collect();
+        // Carriers accept a foreign caller ID only beside a number of ours.
+        if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {
+            let by = leg
+                .forwarded
+                .as_ref()
+                .map(|forwarded| forwarded.by.as_str());
+            let number = by.unwrap_or(&call.to);
+            let number = if number.starts_with('+') {
+                number.to_owned()
+            } else {
+                shown(number)
+            };
+            diverted.push(DiversionEntry {
+                number,
+                why: ForwardReason::Transfer,
+            });
+        }
+        diverted
+    }
+}

@@ -1,0 +1,229 @@
+//! PBX: queries of the state.
+
+pub(crate) mod blf;
+mod consulting;
+pub mod forward;
+mod paging;
+pub mod presence;
+mod reachability;
+pub mod station;
+pub mod transfer;
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::stage::{InCallDtmfMode, Stage};
+use strowger_model::call::{CallRow, Caller, Cause, LegRole, LegRow};
+use strowger_model::ids::{CallId, Extension, GroupName, LegId, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::pbx::blocklist::{BlockRow, patterns_of};
+use strowger_model::pbx::dial_plan::{Destination, FeatureCode, emergency_service};
+use strowger_model::pbx::follow_me::FollowMe;
+use strowger_model::pbx::forwarding::ForwardWhen;
+use strowger_model::pbx::transfer::TransferProgress;
+use strowger_model::site::{RoomSpec, Site, parse_personal_room};
+use strowger_model::time::TimeMs;
+
+use crate::State;
+use crate::pbx::forward::is_forwarded_by;
+
+impl State {
+    /// The entry that rejects a call at this time.
+    pub fn blocked_by(
+        &self,
+        site: &Site,
+        (from, to): (&Caller, &str),
+        at: TimeMs,
+    ) -> Option<&BlockRow> {
+        if self.blocklist.is_empty() || from.extension.is_some() {
+            return None;
+        }
+        let patterns = patterns_of(site, from);
+        let entry = patterns
+            .iter()
+            .find_map(|pattern| self.blocklist.get(&BlockRow::key_of(&site.tenant, pattern)))?;
+        let is_exempt = emergency_service(site, to).is_some()
+            || from.trunk.is_some() && self.expects_emergency_callback(at);
+        (!is_exempt).then_some(entry)
+    }
+
+    /// An extension's Follow Me settings, if it is on.
+    pub fn follow_me_of(&self, key: &TenantKey<Extension>) -> Option<&FollowMe> {
+        Some(&self.forwarding.get(key)?.follow_me).filter(|settings| settings.enabled)
+    }
+
+    /// The Follow Me feature code, where the dial plan has no other use for the number.
+    pub fn or_follow_me_code(
+        &self,
+        site: &Site,
+        from: &Caller,
+        to: &str,
+        destination: Destination,
+    ) -> Destination {
+        if matches!(destination, Destination::Refused(_))
+            && self.has_level(3)
+            && let Some(extension) = &from.extension
+            && let Some(number) = site.codes.parse_follow_me(to)
+        {
+            let key = (site.tenant.clone(), extension.clone());
+            let code = FeatureCode::FollowMe {
+                on: !number.is_empty() || self.follow_me_of(&key).is_none(),
+                number: (!number.is_empty()).then(|| number.to_owned()),
+            };
+            return Destination::Code(code, key.1);
+        }
+        destination
+    }
+
+    /// True while this call, or a new one, finds an extension busy, whatever its phones would say:
+    /// it does not want to be disturbed, or has a call already and takes one at a time.
+    pub fn is_busy_or_dnd(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
+        let row = self.forwarding.get(key);
+        let site = self.site(&key.0);
+        let spec = site.and_then(|site| site.extensions.get(&key.1));
+        row.is_some_and(|row| row.do_not_disturb)
+            || spec.is_some_and(|spec| spec.one_call) && self.has_other_call(key, id)
+    }
+
+    /// True while an extension, or an agent who works there, has another call than this one.
+    pub fn has_other_call(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
+        let is_other = |call: &CallId| {
+            let row = self.calls.get(call).filter(|_| Some(*call) != id);
+            row.is_some_and(|row| !row.is_over() && row.joined.is_none())
+        };
+        let agents = self.stations.get(key).into_iter().flatten();
+        let mut agents =
+            agents.filter_map(|agent| self.agents.get(&(key.0.clone(), agent.clone())));
+        let mut own = self.occupied.get(key).into_iter().flatten();
+        own.any(is_other)
+            || agents.any(|agent| match &agent.activity {
+                AgentActivity::Offered(call) | AgentActivity::Talking(call) => is_other(call),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => false,
+            })
+    }
+
+    /// The cause for which every call to an extension is refused now; `None` if its phones ring or
+    /// the call may go elsewhere.
+    pub fn extension_rejection(&self, key: &TenantKey<Extension>) -> Option<Cause> {
+        let row = self.forwarding.get(key);
+        let goes_on = |when| row.is_some_and(|row| row.target_for(when).is_some());
+        if goes_on(ForwardWhen::Always) || self.has_mailbox(key) {
+            return None;
+        }
+        if self.is_busy_or_dnd(key, None) && !self.awaits_emergency_callback(key) {
+            return (!goes_on(ForwardWhen::Busy)).then_some(Cause::BUSY);
+        }
+        let is_gone = self.extension_targets(key).is_empty() && self.follow_me_of(key).is_none();
+        (is_gone && !goes_on(ForwardWhen::Unreachable)).then_some(Cause::NOT_REGISTERED)
+    }
+
+    /// True if a call goes on elsewhere when nobody can reach the phones of this extension: where the extension
+    /// forwards such calls, or into its mailbox. Otherwise the caller may wait for a phone that will soon be back.
+    pub fn has_unreachable_fallback(&self, call: &CallRow, extension: &Extension) -> bool {
+        let key = (call.tenant.clone(), extension.clone());
+        let row = self.forwarding.get(&key);
+        let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
+        // A party that was passed on comes back instead, and agents leave no messages.
+        let takes_message = self.has_mailbox(&key)
+            && !self.recalls_before_voicemail(call)
+            && self.can_enter_ivr(call.id);
+        call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
+    }
+
+    /// How long a party stays at a parking place; `None` if that number is none.
+    pub fn park_timeout_ms(&self, tenant: &TenantId, place: &str) -> Option<u64> {
+        let spec = self.site(tenant)?.parking.get(place)?;
+        Some(spec.return_ms)
+    }
+
+    /// The parking place from which a party is on its way back. A party that was refused a place
+    /// comes back for another reason.
+    pub fn recalled_from_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
+        let last = call.transfers.last()?;
+        let returns = last.progress == TransferProgress::Returns(Cause::NO_ANSWER)
+            && self.park_timeout_ms(&call.tenant, &last.to).is_some();
+        returns.then_some(last.to.as_str())
+    }
+
+    /// The parking place that a call takes: until somebody takes the call up.
+    pub fn parking_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
+        call.parked_slot().or_else(|| self.recalled_from_slot(call))
+    }
+
+    /// The call at a parking place, or on its way back from there.
+    pub fn parked_call(&self, tenant: &TenantId, place: &str) -> Option<CallId> {
+        let is_there =
+            |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
+        self.calls.values().find(is_there).map(|call| call.id)
+    }
+
+    /// The same for the phone at the far end of a leg.
+    pub fn was_unresponsive(&self, tenant: &TenantId, leg: &LegRow) -> bool {
+        let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target) else {
+            return false;
+        };
+        let row = self.registrations.get(&(tenant.clone(), extension.clone()));
+        let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
+        bindings.any(|binding| binding.is_silent && binding.matches_target(target))
+    }
+
+    /// True if a member of a group takes this call now, or a new one.
+    pub fn is_member_available(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
+        let row = self.forwarding.get(key);
+        let forwards = row.is_some_and(|row| row.always.is_some());
+        !forwards && !self.is_busy_or_dnd(key, id) && self.is_reachable(key)
+    }
+
+    /// True if nobody is there for the calls of a group, and they lead nowhere else.
+    pub fn is_group_unavailable(&self, tenant: &TenantId, name: &GroupName) -> bool {
+        let spec = self.site(tenant);
+        let spec = spec.and_then(|site| site.ring_groups.get(name));
+        spec.is_none_or(|spec| {
+            let mut members = spec.members.iter();
+            let is_there = |member: &Extension| {
+                self.is_member_available(&(tenant.clone(), member.clone()), None)
+            };
+            spec.otherwise.is_none() && spec.outside.is_empty() && !members.any(is_there)
+        })
+    }
+
+    pub fn room_spec(&self, tenant: &TenantId, room: &str) -> Option<&RoomSpec> {
+        self.site(tenant)?.room(room)
+    }
+
+    /// The PIN that the far end of a leg has to type now.
+    pub fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
+        let Stage::ConferencePin(entering) = &call.stage else {
+            return None;
+        };
+        let is_there = call.caller().is_some_and(|first| first.id == leg);
+        let may_type = is_there && entering.wrong < limits::PINS_TRIED;
+        let room = self.room_spec(&call.tenant, &entering.room);
+        let room = room.filter(|_| may_type)?;
+        match room.moderator_pin.clone() {
+            Some(moderator) => Some(InCallDtmfMode::RoomPins {
+                participant: room.pin.clone().unwrap_or_default(),
+                moderator,
+            }),
+            None => room.pin.clone().map(InCallDtmfMode::Pin),
+        }
+    }
+
+    /// The number of the own conference room in which the far end of a leg is, or at its door. `None` for
+    /// its guests. The phone passes others on to this number.
+    pub fn personal_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
+        let room = match &call.stage {
+            Stage::ConferencePin(entering) if call.is_caller_leg(leg) => Some(&entering.room),
+            Stage::Conference(talk) if talk.parties.contains(&leg.id) => talk.room.as_ref(),
+            _ => None,
+        };
+        let (number, owner) = parse_personal_room(room?)?;
+        let extension = self.party_at(call, leg).extension?;
+        (extension.as_str() == owner).then(|| number.to_owned())
+    }
+
+    /// The number of the party with whom the agent at a phone has talked last.
+    pub fn last_caller(&self, station: &TenantKey<Extension>) -> Option<&str> {
+        let agent = self.agents.get(&self.agent_at(station)?)?;
+        let last = agent.workplace.last.as_ref()?;
+        Some(last.number.as_str()).filter(|number| !number.is_empty())
+    }
+}

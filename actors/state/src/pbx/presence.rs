@@ -1,0 +1,113 @@
+//! The activity of an extension: whether its phones are free, ring, or take part in a call. Lamps and
+//! screens ask here.
+
+use std::collections::BTreeSet;
+
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow, ObservedLegState};
+use strowger_model::ids::{Extension, LegId, TenantKey};
+
+use crate::State;
+
+/// The state of an extension.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ExtensionState {
+    /// No call is at its phones.
+    Free,
+    /// A call rings there.
+    Rings,
+    /// Somebody there talks, holds, waits or dials.
+    Talks,
+}
+
+/// The activity of all phones of an extension, those of the agents who work there included.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExtensionActivity {
+    /// The leg of a call that rings there, to the first of several phones; that of the oldest call.
+    pub rings: Option<LegId>,
+    /// A call that was answered or begun there; the oldest of several.
+    pub talks: Option<ExtensionCall>,
+}
+
+/// A call that was answered or begun at an extension.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExtensionCall {
+    /// The leg to the phone.
+    pub leg: LegId,
+    /// The call was begun there.
+    pub was_begun_there: bool,
+}
+
+impl ExtensionActivity {
+    /// The state of the extension. A second call that rings during a talk does not change it.
+    pub fn state(&self) -> ExtensionState {
+        match (&self.talks, &self.rings) {
+            (Some(_), _) => ExtensionState::Talks,
+            (None, Some(_)) => ExtensionState::Rings,
+            (None, None) => ExtensionState::Free,
+        }
+    }
+}
+
+impl State {
+    /// The activity of an extension now. An agent's phone counts for the extension at which
+    /// the agent works now.
+    pub fn activity_of(&self, extension: &TenantKey<Extension>) -> ExtensionActivity {
+        let mut activity = ExtensionActivity::default();
+        for call in self.calls_at(extension).filter(|call| !call.is_over()) {
+            let is_there = |leg: &&LegRow| {
+                let is_ending = matches!(leg.want, DesiredLegState::End(_));
+                leg.is_live() && !is_ending && self.is_leg_at(call, leg, extension)
+            };
+            let mut legs = call.legs.iter().filter(is_there);
+            // Of several phones that rang, the others may still have to stop.
+            if let Some(leg) = legs.clone().find(|leg| !rings(leg)) {
+                activity.talks.get_or_insert(ExtensionCall {
+                    leg: leg.id,
+                    was_begun_there: leg.role == LegRole::Caller,
+                });
+            } else if let Some(leg) = legs.next() {
+                activity.rings.get_or_insert(leg.id);
+            }
+        }
+        activity
+    }
+
+    /// Calls that have or had a leg to the phones of an extension, the oldest first.
+    pub fn calls_at(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
+        let own = self.occupied.get(extension).into_iter().flatten().copied();
+        let agents = self.stations.get(extension).into_iter().flatten();
+        let served = agents.filter_map(|agent| {
+            let agent = self.agents.get(&(extension.0.clone(), agent.clone()))?;
+            match agent.activity {
+                AgentActivity::Offered(call) | AgentActivity::Talking(call) => Some(call),
+                AgentActivity::Idle | AgentActivity::WrapUp(_) => None,
+            }
+        });
+        let calls: BTreeSet<_> = own.chain(served).collect();
+        calls.into_iter().filter_map(|call| self.calls.get(&call))
+    }
+
+    pub fn is_leg_at(
+        &self,
+        call: &CallRow,
+        leg: &LegRow,
+        extension: &TenantKey<Extension>,
+    ) -> bool {
+        match &leg.role {
+            LegRole::Agent(agent) => {
+                let there = self.stations.get(extension);
+                there.is_some_and(|there| there.contains(agent))
+            }
+            role => Self::station_of(call, role).as_ref() == Some(extension),
+        }
+    }
+}
+
+/// True while a phone that we called rings.
+fn rings(leg: &LegRow) -> bool {
+    leg.target.is_some()
+        && leg.seen == ObservedLegState::Fresh
+        && leg.want == DesiredLegState::Alert
+        || leg.is_confirming()
+}

@@ -1,0 +1,90 @@
+//! Whether a party may transfer a call.
+
+use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::ids::{CallId, LegId, QueueName};
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::pbx::transfer::FailedTransfer;
+use strowger_model::site::{Site, parse_personal_room};
+
+use crate::State;
+
+impl State {
+    /// The number of a call's room, if that accepts attended transfers. Personal rooms do not.
+    pub fn transfer_room<'c>(&self, call: &'c CallRow) -> Option<&'c str> {
+        call.room()
+            .filter(|room| self.has_level(3) && parse_personal_room(room).is_none())
+    }
+
+    /// True for an extension's leg in a room that accepts attended transfers.
+    pub fn can_transfer_seat(&self, call: &CallRow, leg: LegId) -> bool {
+        self.transfer_room(call).is_some()
+            && call.connected_legs().any(|one| {
+                one.id == leg && matches!(call.role_after_move(one), LegRole::Extension(_))
+            })
+    }
+
+    /// True if a failure of the ringing target recalls the transferor instead of reaching voicemail.
+    pub fn recalls_before_voicemail(&self, call: &CallRow) -> bool {
+        let prefers_voicemail = self
+            .site(&call.tenant)
+            .is_some_and(|site| site.failed_transfer == FailedTransfer::Voicemail);
+        let is_blind = !call.is_recalling() && call.consulting_leg().is_none();
+        call.is_transferring() && !(prefers_voicemail && is_blind)
+    }
+}
+
+/// The destination `queue:NAME`, by which a transfer reaches a queue that has no number.
+pub fn named_queue(site: &Site, to: &str) -> Option<Destination> {
+    let queue = QueueName::from(to.strip_prefix("queue:")?);
+    Some(Destination::Queue {
+        music: site.queues.get(&queue)?.music,
+        greeting: None,
+        queue,
+    })
+}
+
+impl State {
+    /// True when the far end of a leg may pass on the party it talks with: an extension or agent
+    /// of the house. Others are refused without an entry in the log.
+    pub fn can_transfer(&self, call: &CallRow, leg: LegId) -> bool {
+        // A transfer would dissolve the room, and its restrictions with it.
+        if call.moderation().is_some() || call.recording.room.is_some() {
+            return false;
+        }
+        let mut talking = call.connected_legs();
+        let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
+        let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
+            LegRole::Caller => call.from.extension.is_some(),
+            LegRole::Extension(_) | LegRole::Agent(_) => true,
+            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        });
+        let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
+        let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
+        // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.
+        let is_at_home = |one: &LegRow| self.personal_room(call, one).is_some();
+        talks && is_ours && has_room && is_free && !call.connected_legs().any(is_at_home)
+    }
+
+    /// True if `to`, dialled by the party at `leg`, would take over the held party at once instead of ringing.
+    pub fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
+        let destination = self.calls.get(&id).and_then(|call| {
+            let (site, by) = (
+                self.site(&call.tenant)?,
+                self.party_at(call, call.leg(leg)?),
+            );
+            let dialled = named_queue(site, to)
+                .unwrap_or_else(|| route(site, |hours| self.is_open(&call.tenant, hours), &by, to));
+            Some(self.or_direct_voicemail(site, &by, to, dialled))
+        });
+        matches!(
+            destination,
+            Some(
+                Destination::Queue { .. }
+                    | Destination::Script(_)
+                    | Destination::Parking(_)
+                    | Destination::Room(_)
+            )
+        )
+    }
+}

@@ -1,0 +1,3 @@
+//! Quality reviews: queries of the state.
+
+pub mod candidates;

@@ -1,0 +1,95 @@
+//! Concurrent and recent outbound calls of an extension, against its limits.
+
+use strowger_model::call::{CallRow, Caller, Cause, DesiredLegState, LegRow};
+use strowger_model::ids::{CallId, Extension, TenantId, TenantKey};
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::Destination;
+
+use crate::State;
+
+impl State {
+    /// Calls over trunks that an extension has now: the legs that it pays for.
+    pub fn outbound_call_count(&self, extension: &TenantKey<Extension>) -> usize {
+        let calls = self.outward.get(extension).into_iter().flatten();
+        let calls = calls.filter_map(|call| self.calls.get(call));
+        // One that another call takes the place of is about to end.
+        let stays = |call: &&CallRow| !call.is_over() && call.joined.is_none();
+        let legs = calls.filter(stays).flat_map(|call| {
+            let own = move |leg: &&LegRow| Self::payer(call, leg).as_ref() == Some(extension);
+            call.legs.iter().filter(own)
+        });
+        // An attempt that has made room for the next one is about to end as well.
+        legs.filter(|leg| !matches!(leg.want, DesiredLegState::End(_)))
+            .count()
+    }
+
+    /// True when an extension has fewer calls over trunks than it may.
+    pub fn is_below_outbound_limit(&self, extension: &TenantKey<Extension>) -> bool {
+        let spec = self
+            .site(&extension.0)
+            .and_then(|site| site.extensions.get(&extension.1));
+        let most = spec.and_then(|spec| spec.calls_out);
+        most.is_none_or(|most| {
+            self.outbound_call_count(extension) < usize::try_from(most).unwrap_or(0)
+        })
+    }
+
+    /// Live calls that an extension has begun.
+    pub fn originated_call_count(&self, key: &TenantKey<Extension>) -> usize {
+        let calls = self.occupied.get(key).into_iter().flatten();
+        let calls = calls.filter_map(|call| self.calls.get(call));
+        let own = calls.filter(|call| call.from.extension.as_ref() == Some(&key.1));
+        own.count()
+    }
+
+    /// The cause for which an extension may begin no further call to this destination, because it
+    /// has as many live ones as it may. Without this bound, somebody who knows its password could
+    /// take every port of an address. Fixed devices have none, and emergency calls pass it.
+    pub fn bound_reached(&self, key: &TenantKey<Extension>, to: &Destination) -> Option<Cause> {
+        if matches!(to, Destination::Emergency { .. }) || self.is_fixed_device(key) {
+            return None;
+        }
+        if self.originated_call_count(key) >= limits::CALLS_PER_EXTENSION {
+            return Some(Cause::CROWDED);
+        }
+        let to_queue = matches!(to, Destination::Queue { .. });
+        (to_queue && self.is_at_queued_call_limit(key, None)).then_some(Cause::QUEUED)
+    }
+
+    /// The cause for which a call is refused without an entry in the log: the extension has as many
+    /// as it may, and enough calls refused for that have left a record.
+    pub fn unlogged_limit_rejection(
+        &self,
+        tenant: &TenantId,
+        from: &Caller,
+        to: &Destination,
+    ) -> Option<Cause> {
+        let key = (tenant.clone(), from.extension.clone()?);
+        let usage = self.usage.get(&key);
+        usage.filter(|row| row.is_cdr_suppressed(self.meta.now))?;
+        self.bound_reached(&key, to)
+    }
+
+    /// Says what is broken about calls over trunks.
+    pub(crate) fn check_outbound_calls(&self, broken: &mut Vec<String>) {
+        let mut found = std::collections::BTreeMap::new();
+        for call in self.calls.values() {
+            for payer in call.legs.iter().filter_map(|leg| Self::payer(call, leg)) {
+                let calls: &mut std::collections::BTreeSet<CallId> =
+                    found.entry(payer).or_default();
+                calls.insert(call.id);
+            }
+        }
+        if found != self.outward {
+            broken.push(String::from("calls over trunks differ from the legs"));
+        }
+    }
+
+    /// The live emergency calls of an extension, oldest first.
+    pub fn emergency_calls_of(&self, key: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
+        let calls = self.emergencies.iter().filter_map(|id| self.calls.get(id));
+        calls.filter(move |call| {
+            call.tenant == key.0 && call.from.extension.as_ref() == Some(&key.1)
+        })
+    }
+}

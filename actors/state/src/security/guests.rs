@@ -1,0 +1,78 @@
+//! Whether an unauthenticated caller would be rejected.
+
+use std::net::IpAddr;
+
+use strowger_model::call::{Caller, Cause};
+use strowger_model::ids::{HoursName, TenantId, TrunkName};
+use strowger_model::limits;
+use strowger_model::pbx::dial_plan::{Destination, route};
+use strowger_model::security::ban::source_of;
+use strowger_model::site::WeightedEntry;
+
+use crate::State;
+
+impl State {
+    /// Why this caller is turned away at once; `None` for a call that is taken or leaves a record.
+    pub fn guest_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
+        if from.extension.is_some() {
+            return None;
+        }
+        let foreseen = self.predict_rejection(tenant, from, to);
+        foreseen.filter(|cause| !from.is_authenticated() || *cause == Cause::NOT_HERE)
+    }
+
+    /// True if as many strangers call from this source as may do so at once, over all nodes.
+    pub fn is_at_guest_limit(&self, source: IpAddr) -> bool {
+        let source = source_of(source);
+        let own = self.calls.values();
+        let own = own.filter(|call| call.has_guest_from(source));
+        own.count() >= limits::STRANGER_CALLS_PER_SOURCE
+    }
+
+    /// The cause for which this call would be refused at once, as far as that can be told without
+    /// admitting it. The node asks this when an extension has been refused again and again, so that
+    /// further such calls leave no record.
+    pub fn predict_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
+        let site = self.site(tenant)?;
+        let is_open = |hours: &HoursName| self.is_open(tenant, hours);
+        match self.or_echo_test(site, (from, to), route(site, is_open, from, to)) {
+            Destination::Refused(cause) => Some(cause),
+            Destination::Extension(extension) => {
+                let calls_itself = from.extension.as_ref() == Some(&extension);
+                let key = (tenant.clone(), extension);
+                if calls_itself {
+                    let has_other = self.extension_targets(&key).len() > 1;
+                    return (!has_other).then_some(Cause::BUSY);
+                }
+                self.extension_rejection(&key)
+            }
+            Destination::Trunk { to, number } => {
+                let payer = (tenant.clone(), from.extension.clone()?);
+                if !self.is_below_outbound_limit(&payer) {
+                    return Some(Cause::CALLS_OUT);
+                }
+                if let Some((_, limit)) = self.predict_limit(tenant, from, &number) {
+                    return Some(limit.cause());
+                }
+                let rule = site.route_for(from.extension.as_ref(), &to)?;
+                let is_full = |choice: &WeightedEntry<TrunkName>| {
+                    let trunk = (tenant.clone(), choice.what.clone());
+                    !self.has_trunk_capacity(site, &trunk)
+                        || self.trunk_limit(&trunk, &number).is_some()
+                };
+                rule.trunks.iter().all(is_full).then_some(Cause::CONGESTION)
+            }
+            Destination::Group(group) => {
+                let is_empty = self.is_group_unavailable(tenant, &group);
+                is_empty.then_some(Cause::NO_ANSWER)
+            }
+            Destination::Queue { .. }
+            | Destination::Script(_)
+            | Destination::Code(..)
+            | Destination::Emergency { .. }
+            | Destination::Parking(_)
+            | Destination::Room(_)
+            | Destination::Closed(_) => None,
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Security: queries of the state.
+
+mod call_limits;
+mod delegated_routes;
+pub mod encryption;
+mod guests;
+pub mod spending;
+mod tenures;
+mod users;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use strowger_model::call::CallRow;
+use strowger_model::ids::{AgentId, Extension, NodeId, TenantId, TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::security::access::{ADMIN, Author, TokenRow};
+use strowger_model::security::ban::{BanLevel, source_of};
+
+use crate::State;
+
+impl State {
+    /// True if the agent has a valid token, which a desktop needs.
+    pub fn agent_has_token(&self, (tenant, agent): &TenantKey<AgentId>) -> bool {
+        self.tokens.values().any(|token| {
+            token.spec.agent.as_ref() == Some(agent)
+                && token.spec.tenant == *tenant
+                && token.is_valid(self.meta.now)
+        })
+    }
+
+    /// The name under which an author's commands are noted; `None` if the token is not valid.
+    pub fn author_name(&self, author: Author) -> Option<String> {
+        match author {
+            Author::Admin { renewals } => {
+                (renewals == self.meta.admin_renewals).then(|| ADMIN.to_owned())
+            }
+            Author::Token(id) => {
+                let row = self.tokens.get(&id);
+                row.filter(|row| row.is_valid(self.meta.now))
+                    .map(TokenRow::label)
+            }
+        }
+    }
+
+    /// True if this node does not check the passwords of this account for this source now. The node that has
+    /// noticed the guesses counts them itself, and gives a person who corrects a typing mistake another try.
+    pub fn is_account_banned(&self, at: NodeId, source: IpAddr, account: &str) -> bool {
+        if self.bans.is_empty() {
+            return false;
+        }
+        let row = self.bans.get(&(source_of(source), account.to_owned()));
+        row.is_some_and(|row| row.until > self.meta.now && row.node != at)
+    }
+
+    /// True if the passwords of an account for these extensions are not checked for this source now, because many
+    /// accounts were tried there in vain, and none of these extensions has a phone there.
+    pub fn is_login_blocked(
+        &self,
+        source: IpAddr,
+        (tenant, extensions): (&TenantId, &[Extension]),
+    ) -> bool {
+        let source = source_of(source);
+        let row = self.bans.get(&(source, String::new()));
+        if row.is_none_or(|row| row.hold != BanLevel::Logins || row.until <= self.meta.now) {
+            return false;
+        }
+        let has_phone = |extension: &Extension| {
+            let row = self.registrations.get(&(tenant.clone(), extension.clone()));
+            let mut phones = row.into_iter().flat_map(|row| &row.bindings);
+            phones.any(|phone| source_of(phone.flow.remote.ip()) == source)
+        };
+        !extensions.iter().any(has_phone)
+    }
+
+    /// How many sources are held back.
+    pub fn banned_sources(&self) -> usize {
+        let sources: BTreeSet<IpAddr> = self.bans.keys().map(|(source, _)| *source).collect();
+        sources.len()
+    }
+
+    /// How many channels of a trunk do not count as taken, of so many that it has, although calls hold them.
+    pub(crate) fn exempt_channels(&self, trunk: &TenantKey<TrunkName>, channels: usize) -> usize {
+        let now = self.meta.now;
+        let row = self.trunks.get(trunk);
+        let is_doubted = row.is_some_and(|row| row.doubted_until > now);
+        let lacks_ack = |call: &&CallRow| {
+            let is_over = call.from.trunk.as_ref() == Some(&trunk.1) && call.tenant == trunk.0;
+            is_over && (call.is_ack_late(now) || is_doubted && call.lacks_ack(now))
+        };
+        let lacking = self.calls.values().filter(lacks_ack).count();
+        lacking.saturating_sub(channels.div_ceil(limits::DOUBTED_PART))
+    }
+}

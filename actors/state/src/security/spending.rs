@@ -1,0 +1,237 @@
+//! Who pays for a call, and which spending limit it would exceed.
+
+use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
+use strowger_model::ids::{CallId, ClientName, Extension, TenantId, TenantKey, TrunkName};
+use strowger_model::security::spending::{BillRow, Limit, Payer, Spent};
+use strowger_model::site::{LimitSpec, Site};
+
+use crate::State;
+
+/// A call that is to go out over a trunk, as limits see it.
+#[derive(Clone, Debug)]
+pub struct BillableCall {
+    pub tenant: TenantId,
+    pub call: CallId,
+    /// The number, as the site writes rules and prices.
+    pub to: String,
+    /// The price of a minute; `None` if no rate says it.
+    pub price: Option<u64>,
+    /// Those who pay besides the trunk.
+    pub payers: Vec<Payer>,
+    /// A customer is called back: the rules of the house say who can be, not those of the agent's extension.
+    pub is_callback: bool,
+    /// A call to an emergency service.
+    pub is_free: bool,
+    /// The attempt in whose place this one comes. Its bill holds for both.
+    pub replaces: Option<BillRow>,
+}
+
+impl BillableCall {
+    /// Keeps an internal caller's limits from deciding whether an agent can be reached.
+    pub fn exempt_caller(&mut self) {
+        self.payers
+            .retain(|payer| !matches!(payer, Payer::Extension(_)));
+    }
+
+    pub fn new(site: &Site, call: CallId, number: &str, payers: Vec<Payer>) -> Self {
+        let to = site.normalize_number(number);
+        Self {
+            tenant: site.tenant.clone(),
+            call,
+            price: site.tariff.price(&to),
+            to,
+            payers,
+            is_callback: false,
+            is_free: false,
+            replaces: None,
+        }
+    }
+}
+
+impl State {
+    /// The limits that the site sets for somebody who pays for calls; `None` if the site has no such name.
+    pub fn limits_of(&self, (tenant, payer): &TenantKey<Payer>) -> Option<&LimitSpec> {
+        let site = self.site(tenant)?;
+        match payer {
+            Payer::Extension(name) => site.extensions.get(name).map(|spec| &spec.limits),
+            Payer::Client(name) => site.clients.get(name).map(|spec| &spec.limits),
+            Payer::Trunk(name) => site.trunks.get(name).map(|spec| &spec.limits),
+        }
+    }
+
+    /// The limit that would refuse a call to this number outside now, and whose it is. The number is the one
+    /// that is dialled beyond the trunks.
+    pub fn predict_limit(
+        &self,
+        tenant: &TenantId,
+        from: &Caller,
+        number: &str,
+    ) -> Option<(Payer, Limit)> {
+        self.predict_limit_for(tenant, (from.extension.as_ref(), None), number)
+    }
+
+    /// The same for a call of an extension that is made for a client company.
+    pub fn predict_limit_for(
+        &self,
+        tenant: &TenantId,
+        (extension, client): (Option<&Extension>, Option<&ClientName>),
+        number: &str,
+    ) -> Option<(Payer, Limit)> {
+        let site = self.site(tenant)?;
+        let payers = payers(site, extension, client);
+        self.limit_of_payers(&BillableCall::new(site, CallId::default(), number, payers))
+    }
+
+    /// The limit for which this trunk takes no further call to this number now, from any extension.
+    pub fn trunk_limit(&self, trunk: &TenantKey<TrunkName>, number: &str) -> Option<Limit> {
+        let site = self.site(&trunk.0)?;
+        let outgoing = BillableCall::new(site, CallId::default(), number, Vec::new());
+        self.trunk_limit_hit(&outgoing, &trunk.1)
+    }
+
+    /// True if customers with this number can be called back.
+    pub fn can_call_back(site: &Site, number: &str) -> bool {
+        let number = site.normalize_number(number);
+        LimitSpec::default().allows_number(&site.tariff.numbers, &number, true)
+    }
+
+    /// The limit for which a trunk does not take a call.
+    pub fn trunk_limit_hit(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Option<Limit> {
+        self.limit_reached(&Payer::Trunk(trunk.clone()), outgoing)
+    }
+
+    pub fn limit_of_payers(&self, outgoing: &BillableCall) -> Option<(Payer, Limit)> {
+        let payers = outgoing.payers.iter();
+        let mut limits = payers.map(|payer| (payer, self.limit_reached(payer, outgoing)));
+        limits.find_map(|(payer, limit)| Some((payer.clone(), limit?)))
+    }
+
+    pub fn limit_reached(&self, payer: &Payer, outgoing: &BillableCall) -> Option<Limit> {
+        let before = outgoing.replaces.as_ref();
+        if outgoing.is_free || before.is_some_and(|bill| bill.payers.contains(payer)) {
+            return None;
+        }
+        let key = (outgoing.tenant.clone(), payer.clone());
+        let spec = self.limits_of(&key)?;
+        let row = self.spending.get(&key);
+        let calls = row.map_or(0, |row| row.calls);
+        let begun = row.map_or(0, |row| row.calls_last_hour(self.meta.now));
+        if let Some(closed) = self.way_closed(&key, spec, outgoing) {
+            Some(closed)
+        } else if spec.calls.is_some_and(|most| calls >= most) {
+            Some(Limit::Calls)
+        } else if spec.calls_per_hour.is_some_and(|most| begun >= most) {
+            Some(Limit::CallsPerHour)
+        } else {
+            self.minute_refused(&key, outgoing.price)
+        }
+    }
+
+    /// Says whether the number or the time is closed for somebody who pays.
+    fn way_closed(
+        &self,
+        (tenant, payer): &TenantKey<Payer>,
+        spec: &LimitSpec,
+        outgoing: &BillableCall,
+    ) -> Option<Limit> {
+        let is_extension = matches!(payer, Payer::Extension(_));
+        if is_extension && outgoing.is_callback {
+            // The number was looked at when the customer asked for the callback.
+            return None;
+        }
+        let house = &self.site(tenant)?.tariff.numbers;
+        if !spec.allows_number(house, &outgoing.to, is_extension) {
+            return Some(Limit::Numbers);
+        }
+        let hours = spec.hours.as_ref();
+        let is_closed = hours.is_some_and(|hours| !self.is_open(tenant, hours));
+        is_closed.then_some(Limit::Hours)
+    }
+
+    /// The limit that refuses a further minute at this price.
+    pub fn minute_refused(&self, key: &TenantKey<Payer>, price: Option<u64>) -> Option<Limit> {
+        let (site, spec) = (self.site(&key.0)?, self.limits_of(key)?);
+        if spec.limits_cost() && price.is_none() {
+            return Some(Limit::Price);
+        }
+        let now = site.tariff.periods(self.meta.now);
+        let row = self.spending.get(key);
+        let day = row.map_or(Spent::default(), |row| row.day.in_period(now.day));
+        let month = row.map_or(Spent::default(), |row| row.month.in_period(now.month));
+        let price = price.unwrap_or(0);
+        let all = [
+            (Limit::MinutesPerDay, spec.minutes_per_day, day.minutes, 1),
+            (
+                Limit::MinutesPerMonth,
+                spec.minutes_per_month,
+                month.minutes,
+                1,
+            ),
+            (Limit::CostPerDay, spec.cost_per_day, day.cost, price),
+            (Limit::CostPerMonth, spec.cost_per_month, month.cost, price),
+        ];
+        let mut refused = all.into_iter().filter(|(_, most, spent, more)| {
+            most.is_some_and(|most| spent.saturating_add(*more) > most)
+        });
+        refused.next().map(|(limit, ..)| limit)
+    }
+
+    /// The call that has the leg of a bill now.
+    pub fn call_billed(&self, bill: &BillRow) -> Option<CallId> {
+        let id = self.joined_call(bill.leg).unwrap_or(bill.call);
+        self.calls.get(&id).map(|call| call.id)
+    }
+
+    /// Says what is broken about bills: each belongs to a live leg, and all together are the calls that are
+    /// counted.
+    pub(crate) fn check_bills(&self, broken: &mut Vec<String>) {
+        let mut calls = std::collections::BTreeMap::<TenantKey<Payer>, u32>::new();
+        for bill in self.bills.values() {
+            let call = self.call_billed(bill).and_then(|id| self.calls.get(&id));
+            let leg = call.and_then(|call| call.leg(bill.leg));
+            if !leg.is_some_and(LegRow::is_live) {
+                broken.push(format!("{} is paid for and not live", bill.leg));
+            }
+            for key in bill.payer_keys() {
+                *calls.entry(key).or_default() += 1;
+            }
+        }
+        for (key, row) in &self.spending {
+            if row.calls != calls.get(key).copied().unwrap_or_default() {
+                broken.push(format!("the calls of {} differ from its bills", key.1));
+            }
+        }
+    }
+
+    /// The extension that pays for this leg over a trunk, if one does.
+    pub fn payer(call: &CallRow, leg: &LegRow) -> Option<TenantKey<Extension>> {
+        let ours = matches!(leg.transport_role(), LegRole::Trunk(..)) && leg.is_live();
+        let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
+        let is_callback = call.callback.is_some() && forwarder.is_none();
+        if !ours || call.emergency.is_some() || is_callback {
+            return None;
+        }
+        // The caller has not dialled a party that came from another call.
+        let caller = call
+            .from
+            .extension
+            .as_ref()
+            .filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
+        let payer = forwarder.or(caller)?;
+        Some((call.tenant.clone(), payer.clone()))
+    }
+}
+
+/// Those who pay for a call besides the trunk. It belongs to the client company of the call, or else to that
+/// for which the extension works.
+pub fn payers(
+    site: &Site,
+    extension: Option<&Extension>,
+    client: Option<&ClientName>,
+) -> Vec<Payer> {
+    let spec = extension.and_then(|extension| site.extensions.get(extension));
+    let client = client.or(spec.and_then(|spec| spec.client.as_ref()));
+    let extension = extension.cloned().map(Payer::Extension);
+    let client = client.cloned().map(Payer::Client);
+    extension.into_iter().chain(client).collect()
+}

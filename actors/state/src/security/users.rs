@@ -1,0 +1,64 @@
+//! Queries about users and their sessions.
+
+use strowger_model::ids::{Extension, QueueName, TenantId, TokenId};
+use strowger_model::security::access::TokenSpec;
+use strowger_model::security::tenure::NameKind;
+use strowger_model::security::user::{UserChange, UserRow};
+
+use crate::State;
+
+impl State {
+    /// The sessions of a user, oldest first.
+    pub fn sessions_of(&self, name: &str) -> Vec<TokenId> {
+        let own = self
+            .tokens
+            .values()
+            .filter(|row| row.is_session && row.spec.name == name);
+        own.map(|row| row.id).collect()
+    }
+
+    /// The portal user of an extension.
+    pub fn extension_user(&self, tenant: &TenantId, extension: &Extension) -> Option<&UserRow> {
+        self.users.values().find(|user| {
+            user.access.tenant == *tenant && user.access.extension.as_ref() == Some(extension)
+        })
+    }
+
+    /// A queue in the user's scope that was removed, or whose name was reused, after it was granted.
+    pub fn lapsed_queue<'u>(&self, user: &'u UserRow) -> Option<&'u QueueName> {
+        let tenant = &user.access.tenant;
+        let (site, tenures) = (self.site(tenant)?, self.tenures(tenant));
+        user.access.queues.iter().find(|queue| {
+            !site.queues.contains_key(*queue)
+                || !tenures.has_holder_of(NameKind::Queue, queue.as_str(), user.grant_id())
+        })
+    }
+
+    /// True if the last administrator of the cluster or of a client would give up that role. Any other `author` is an
+    /// administrator too, and remains one.
+    pub fn is_admin_lockout(
+        &self,
+        author: Option<TokenId>,
+        user: &UserRow,
+        change: &UserChange,
+    ) -> bool {
+        let is_peer =
+            |access: &TokenSpec| access.is_administrator() && access.client == user.access.client;
+        let resigns = matches!(change, UserChange::Remove | UserChange::Disable)
+            || matches!(change, UserChange::Access(new) if !is_peer(&new.access));
+        let is_own = author
+            .and_then(|id| self.tokens.get(&id))
+            .is_some_and(|row| row.is_session && row.spec.name == user.name());
+        let is_successor = |other: &UserRow| {
+            other.id != user.id
+                && is_peer(&other.access)
+                && !other.is_disabled
+                && other.credential.is_some()
+        };
+        self.has_level(3)
+            && resigns
+            && is_own
+            && user.access.is_administrator()
+            && !self.users.values().any(is_successor)
+    }
+}

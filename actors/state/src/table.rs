@@ -1,0 +1,234 @@
+//! The rows of one kind, held in memory. A table notes which of its rows change, and writes them
+//! when the log entry that changed them ends.
+//!
+//! Reading works as with the map that a table holds. The only ways to change it are the methods
+//! here, so that no change can be forgotten.
+
+use std::collections::btree_map::BTreeMap;
+use std::collections::{BTreeSet, btree_map};
+use std::fmt;
+use std::ops::Deref;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_model::encoding::decode_row;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::scan::scan_all;
+use strowger_model::time::TimeShift;
+
+use crate::State;
+use crate::journal::Journal;
+use crate::store::Writer;
+
+/// A kind of row that the state holds in memory.
+pub trait StateRow: Serialize + DeserializeOwned + 'static {
+    /// The key that tells it from the others of its kind.
+    type Key: RowKey;
+    /// Where it is stored.
+    const TABLE: Table;
+
+    /// Its key.
+    fn key(&self) -> Self::Key;
+
+    /// Its field of the state.
+    fn table(state: &State) -> &RowTable<Self>;
+
+    /// The same, to be changed.
+    fn table_mut(state: &mut State) -> &mut RowTable<Self>;
+
+    /// Its key on disk.
+    fn stored_key(&self) -> Vec<u8> {
+        self.key().bytes()
+    }
+}
+
+/// The key of a kind of row.
+pub trait RowKey: Clone + Ord + 'static {
+    /// The key as it is written on disk.
+    fn bytes(&self) -> Vec<u8>;
+}
+
+/// A part of the state that is stored.
+pub trait StoredTable {
+    /// Reads all of it.
+    fn load(&mut self, rows: &dyn RowsRead);
+
+    /// Writes what has changed since the last time.
+    fn write_changes(&mut self, writer: &mut Writer<'_>);
+
+    /// Ends an entry without writing its changes.
+    fn forget_changes(&mut self);
+}
+
+/// All rows of one kind, by key.
+pub struct RowTable<R: StateRow> {
+    rows: BTreeMap<R::Key, R>,
+    /// Rows to be written or deleted at the end of the entry.
+    changed: BTreeSet<R::Key>,
+    /// Rows that have changed since the rules looked at them last.
+    fresh: BTreeSet<R::Key>,
+    journal: Journal<R::Key>,
+}
+
+impl<R: StateRow> RowTable<R> {
+    /// The rows written last. Only agents and calls are journalled.
+    pub fn journal(&self) -> &Journal<R::Key> {
+        &self.journal
+    }
+
+    /// The row with this key, to be changed. It is written even if nothing changes.
+    pub fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
+        let row = self.rows.get_mut(key)?;
+        note(&mut self.changed, key);
+        note(&mut self.fresh, key);
+        Some(row)
+    }
+
+    /// The row with this key, to note something in it that no rule looks at.
+    pub fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
+        let row = self.rows.get_mut(key)?;
+        note(&mut self.changed, key);
+        Some(row)
+    }
+
+    /// The row with this key, to be changed; made by `new` if there is none.
+    pub fn get_or_insert_with(&mut self, key: &R::Key, new: impl FnOnce() -> R) -> &mut R {
+        note(&mut self.changed, key);
+        note(&mut self.fresh, key);
+        self.rows.entry(key.clone()).or_insert_with(new)
+    }
+
+    /// The rows for which `is_meant` holds, to be changed.
+    pub fn iter_mut_if(&mut self, is_meant: impl Fn(&R) -> bool) -> impl Iterator<Item = &mut R> {
+        let Self {
+            rows,
+            changed,
+            fresh,
+            ..
+        } = self;
+        let meant = rows.iter_mut().filter(move |(_, row)| is_meant(row));
+        meant.map(move |(key, row)| {
+            note(changed, key);
+            note(fresh, key);
+            row
+        })
+    }
+
+    /// Moves every instant in every row.
+    pub fn shift_times(&mut self, shift: TimeShift) {
+        for row in self.iter_mut_if(|_| true) {
+            *row = shift.row(&*row);
+        }
+    }
+
+    /// Adds a row, or replaces the one with its key.
+    pub fn insert(&mut self, row: R) {
+        let key = row.key();
+        note(&mut self.changed, &key);
+        note(&mut self.fresh, &key);
+        self.rows.insert(key, row);
+    }
+
+    /// Removes the row with this key, if there is one.
+    pub fn remove(&mut self, key: &R::Key) -> Option<R> {
+        let row = self.rows.remove(key)?;
+        note(&mut self.changed, key);
+        note(&mut self.fresh, key);
+        Some(row)
+    }
+
+    /// Replaces a row with one that the rules need not look at, or removes it.
+    pub(crate) fn replace_quietly(&mut self, key: &R::Key, new: Option<R>) {
+        match (new, self.get_mut_quietly(key)) {
+            (Some(new), Some(row)) => *row = new,
+            _ => drop(self.remove(key)),
+        }
+    }
+
+    /// Lets the rules look at a row that has not changed itself.
+    pub fn mark_pending(&mut self, key: &R::Key) {
+        note(&mut self.fresh, key);
+    }
+
+    /// The rows that the rules have to look at: those that have changed since the last time.
+    pub fn take_pending(&mut self) -> BTreeSet<R::Key> {
+        std::mem::take(&mut self.fresh)
+    }
+
+    /// The rows that the entry has changed so far.
+    pub fn changed(&self) -> impl Iterator<Item = &R::Key> {
+        self.changed.iter()
+    }
+}
+
+fn note<K: Clone + Ord>(changed: &mut BTreeSet<K>, key: &K) {
+    if !changed.contains(key) {
+        changed.insert(key.clone());
+    }
+}
+
+impl<R: StateRow> StoredTable for RowTable<R> {
+    fn load(&mut self, rows: &dyn RowsRead) {
+        let stored = scan_all(rows, R::TABLE, Vec::new(), None)
+            .filter_map(|(_, value)| decode_row::<R>(&value));
+        self.rows.extend(stored.map(|row| (row.key(), row)));
+    }
+
+    fn forget_changes(&mut self) {
+        if !self.changed.is_empty() || !self.fresh.is_empty() {
+            self.changed.clear();
+            self.fresh.clear();
+        }
+    }
+
+    fn write_changes(&mut self, writer: &mut Writer<'_>) {
+        // An entry leaves most tables untouched.
+        if self.changed.is_empty() && self.fresh.is_empty() {
+            return;
+        }
+        self.fresh.clear();
+        for key in std::mem::take(&mut self.changed) {
+            match self.rows.get(&key) {
+                Some(row) => writer.put(R::TABLE, &row.stored_key(), row),
+                None => writer.delete(R::TABLE, &key.bytes()),
+            }
+            if matches!(R::TABLE, Table::Agent | Table::Call) {
+                self.journal.push(key);
+            }
+        }
+    }
+}
+
+impl<R: StateRow> Deref for RowTable<R> {
+    type Target = BTreeMap<R::Key, R>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.rows
+    }
+}
+
+impl<'t, R: StateRow> IntoIterator for &'t RowTable<R> {
+    type Item = (&'t R::Key, &'t R);
+    type IntoIter = btree_map::Iter<'t, R::Key, R>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.rows.iter()
+    }
+}
+
+impl<R: StateRow> Default for RowTable<R> {
+    fn default() -> Self {
+        Self {
+            rows: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            fresh: BTreeSet::new(),
+            journal: Journal::default(),
+        }
+    }
+}
+
+impl<R: StateRow<Key: fmt::Debug> + fmt::Debug> fmt::Debug for RowTable<R> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.rows, out)
+    }
+}

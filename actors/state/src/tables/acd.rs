@@ -1,0 +1,343 @@
+//! The tables of agents, queues, campaigns and their statistics.
+
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::acd::agent_span::AgentSpanRow;
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::acd::last_contact::{LastContactRow, contact_period};
+use strowger_model::acd::outage::OutageRow;
+use strowger_model::acd::saved_position::{SavedPositionKey, SavedPositionRow};
+use strowger_model::acd::shift::ShiftRow;
+use strowger_model::conversation::Medium;
+use strowger_model::crm::ownership::SubjectIdentity;
+use strowger_model::desktop::faq::FaqRow;
+use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, TenantKey};
+use strowger_model::limits;
+use strowger_model::outbound::attempt_log::{AttemptLogRow, week_prefix};
+use strowger_model::outbound::campaign::CampaignRow;
+use strowger_model::outbound::compliance::ComplianceRow;
+use strowger_model::outbound::list::{LeadList, ListKey};
+use strowger_model::outbound::recipient::EMAIL;
+use strowger_model::outbound::task::{OptOut, Task, keys};
+use strowger_model::ports::Table;
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::statement::StatementRow;
+use strowger_model::statistics::tally::{self, StatsCounters, StatsRow};
+use strowger_model::targets::TargetRow;
+use strowger_model::targets::canary::CanaryRow;
+
+use super::{Age, Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+
+register! {
+    AGENT<AgentRow, TenantKey<AgentId>> in agents,
+    AGENT_SPAN,
+    SHIFT,
+    QUEUE,
+    CALLBACK<CallbackRow, CallId> in callbacks,
+    UNREACHED<AbandonedCallerRow, CallId> in unreached,
+    PLACE<SavedPositionRow, SavedPositionKey> in places,
+    CONTACT,
+    OUTAGE<OutageRow, String> in outages,
+    TARGET<TargetRow, TenantKey<String>> in targets,
+    CANARY<CanaryRow, TenantKey<String>> in canaries,
+    FAQ,
+    CAMPAIGN<CampaignRow, TenantKey<CampaignName>> in campaigns,
+    LEAD_LIST<LeadList, ListKey> in lead_lists,
+    TASK,
+    TASK_INDEX,
+    OPT_OUT,
+    COMPLIANCE,
+    ATTEMPT_LOG,
+    FIGURE<StatsRow, TenantKey<tally::Subject>> in figures,
+    INTERVAL,
+    INTERVAL_OUTCOME,
+    STATEMENT,
+}
+
+pub const AGENT: Declaration<AgentRow, TenantKey<AgentId>> = Declaration {
+    table: Table::Agent,
+    level: 1,
+    contents: "An agent's last call, draft case, help request and supervisor messages",
+    key: Key::memory(|row: &AgentRow| (row.tenant.clone(), row.id.clone())),
+    client: Client::None,
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_agent(row))),
+    parent: None,
+    retention: Retention::Until("the next call, acknowledgement or sign-out"),
+};
+
+pub const AGENT_SPAN: Declaration<AgentSpanRow> = Declaration {
+    table: Table::AgentSpan,
+    level: 3,
+    contents: "Agent state history, with pause reasons",
+    key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::AppendOnly(Period::Records, |age, row| {
+        age.since(Some(&row.tenant), Some(row.id), row.to)
+    }),
+};
+
+pub const SHIFT: Declaration<ShiftRow> = Declaration {
+    table: Table::Shift,
+    level: 2,
+    contents: "Agents' shifts",
+    key: Key::Disk(|row| ShiftRow::key_of(&row.tenant, &row.agent, row.day)),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Swept(Period::Records, |age, row| {
+        Age::expired_if(u64::from(row.day) < ShiftRow::first_retained_day(age.cutoff()))
+    }),
+};
+
+pub const QUEUE: Declaration<()> = Declaration::system(Table::Queue, 1, Key::Raw(|_, _| Some(())));
+
+pub const CALLBACK: Declaration<CallbackRow, CallId> = Declaration {
+    table: Table::Callback,
+    level: 1,
+    contents: "Callbacks",
+    key: Key::memory(|row: &CallbackRow| row.id),
+    client: Client::Own(|at, row| at.queue_client(&row.queue)),
+    subject: Subject::Own(
+        |_, row| SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
+        Erasure::Delete,
+    ),
+    parent: None,
+    retention: Retention::Until("reached, given up or cancelled"),
+};
+
+pub const UNREACHED: Declaration<AbandonedCallerRow, CallId> = Declaration {
+    table: Table::Unreached,
+    level: 1,
+    contents: "Abandoned callers who have not been reached: number, name, queue and waits",
+    key: Key::memory(|row: &AbandonedCallerRow| row.id),
+    client: Client::Own(|_, row| row.client.clone()),
+    subject: Subject::Own(
+        |_, row| SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_caller(&row.from),
+        Erasure::Delete,
+    ),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::UNREACHED_KEPT_MS), |age, row| {
+        age.since(None, None, row.last_at).unordered()
+    }),
+};
+
+pub const PLACE: Declaration<SavedPositionRow, SavedPositionKey> = Declaration {
+    table: Table::Place,
+    level: 1,
+    contents: "Saved queue positions",
+    key: Key::memory(SavedPositionRow::key),
+    client: Client::Own(|at, row| at.queue_client(&row.queue)),
+    subject: Subject::Own(
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
+        Erasure::Delete,
+    ),
+    parent: None,
+    retention: Retention::Until("`redial_s` has passed"),
+};
+
+pub const CONTACT: Declaration<LastContactRow> = Declaration {
+    table: Table::Contact,
+    level: 1,
+    contents: "Hashed numbers for repeat-call detection, from the end of their week",
+    key: Key::External,
+    client: Client::Inherited,
+    subject: Subject::Derived,
+    parent: Some(|at, row| Some(at.call(row.call))),
+    retention: Retention::AppendOnly(Period::Fixed(limits::RESOLVED_MS), |age, _| {
+        Age::expired_if(age.key < contact_period(age.cutoff()).as_slice())
+    }),
+};
+
+pub const OUTAGE: Declaration<OutageRow, String> = Declaration::system(
+    Table::Outage,
+    2,
+    Key::memory(|row: &OutageRow| row.id.clone()),
+);
+
+pub const TARGET: Declaration<TargetRow, TenantKey<String>> = Declaration::system(
+    Table::Target,
+    2,
+    Key::memory(|row: &TargetRow| (row.tenant.clone(), row.name.clone())),
+);
+
+pub const CANARY: Declaration<CanaryRow, TenantKey<String>> = Declaration::system(
+    Table::Canary,
+    2,
+    Key::memory(|row: &CanaryRow| (row.tenant.clone(), row.name.clone())),
+);
+
+pub const FAQ: Declaration<FaqRow> = Declaration {
+    table: Table::Faq,
+    level: 1,
+    contents: "FAQ view counts, from the last view; pruned as new questions are viewed",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Rule(Period::Fixed(limits::FAQ_KEPT_MS)),
+};
+
+pub const CAMPAIGN: Declaration<CampaignRow, TenantKey<CampaignName>> = Declaration {
+    table: Table::Campaign,
+    level: 1,
+    contents: "Campaign counters, and the position of the list rule",
+    key: Key::memory(|row: &CampaignRow| (row.tenant.clone(), row.name.clone())),
+    client: Client::Own(|at, row| at.campaign_client(&row.name)),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_campaign(row))),
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const LEAD_LIST: Declaration<LeadList, ListKey> = Declaration {
+    table: Table::LeadList,
+    level: 3,
+    contents: "Lead lists: settings, headings and counters",
+    key: Key::memory(LeadList::list_key),
+    client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("deleted, or past the retention of their last lead"),
+};
+
+pub const TASK: Declaration<Task> = Declaration {
+    table: Table::Task,
+    level: 1,
+    contents: "Campaign tasks and leads, from their completion: numbers, columns, customer, consent and calls",
+    key: Key::Disk(|row| keys::task(&row.tenant, row.id)),
+    client: Client::Own(|at, row| at.campaign_client(&row.campaign)),
+    subject: Subject::Own(
+        task_identity,
+        Erasure::Custom(|person, at, value| person.scan_task(at, value)),
+    ),
+    parent: Some(|at, row| Some(at.customer(row.customer.as_ref()?))),
+    retention: Retention::Rule(Period::Tasks),
+};
+
+pub const TASK_INDEX: Declaration<bool> = Declaration {
+    table: Table::TaskIndex,
+    level: 1,
+    contents: "Indexes",
+    key: Key::Raw(|_, value| matches!(value.len(), 0 | 8).then_some(value.is_empty())),
+    client: Client::Inherited,
+    subject: Subject::Derived,
+    parent: Some(|at, is_task| {
+        // An entry with a time says when a rule listed a customer.
+        let id = keys::id_of(at.key).filter(|_| *is_task)?;
+        Some((Table::Task, keys::task(&at.site.tenant, id)))
+    }),
+    retention: Retention::Cascade(&[(Table::Task, |rows, key| {
+        TASK.read(rows, key)
+            .map_or_else(Vec::new, |task| keys::index_rows(&task))
+    })]),
+};
+
+pub const OPT_OUT: Declaration<OptOut> = Declaration {
+    table: Table::OptOut,
+    level: 1,
+    contents: "DNC entries and their reasons",
+    key: Key::Disk(|row| keys::dnc_entry(&row.tenant, row.client.as_ref(), row.number)),
+    client: Client::Own(|_, row| row.client.clone()),
+    subject: Subject::Own(
+        |_, row| SubjectIdentity::new(&row.tenant, None).with_numbers([&row.number]),
+        Erasure::Keep,
+    ),
+    parent: None,
+    retention: Retention::Until("`strowger dnc remove`"),
+};
+
+pub const COMPLIANCE: Declaration<ComplianceRow> = Declaration {
+    table: Table::Compliance,
+    level: 2,
+    contents: "Daily call counts of predictive campaigns",
+    key: Key::External,
+    client: Client::Own(|at, _| at.campaign_client(&at.name(1)?.into())),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const ATTEMPT_LOG: Declaration<AttemptLogRow> = Declaration {
+    table: Table::AttemptLog,
+    level: 3,
+    contents: "Hashed numbers for campaigns' attempt caps, from the end of their week",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::AppendOnly(Period::Fixed(limits::ATTEMPT_WINDOW_MS), |age, _| {
+        Age::expired_if(age.key < week_prefix(age.cutoff()).as_slice())
+    }),
+};
+
+pub const FIGURE: Declaration<StatsRow, TenantKey<tally::Subject>> = Declaration {
+    table: Table::Figure,
+    level: 1,
+    contents: "Queue and agent statistics, which reveal working times",
+    key: Key::memory(|row: &StatsRow| (row.tenant.clone(), row.subject.clone())),
+    client: Client::Own(|at, _| statistics_client(at)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const INTERVAL: Declaration<StatsCounters> = Declaration {
+    table: Table::Interval,
+    level: 1,
+    contents: "Queue and agent statistics, which reveal working times",
+    key: Key::External,
+    client: Client::Own(|at, _| statistics_client(at)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const INTERVAL_OUTCOME: Declaration<OutcomeCounters> = Declaration {
+    table: Table::IntervalOutcome,
+    level: 1,
+    contents: "Queue and agent statistics, which reveal working times",
+    key: Key::External,
+    client: Client::Own(|at, _| statistics_client(at)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const STATEMENT: Declaration<StatementRow> = Declaration {
+    table: Table::Statement,
+    level: 1,
+    contents: "Monthly statements (totals only)",
+    key: Key::Disk(StatementRow::key),
+    client: Client::Own(|_, row| Some(row.client.clone())),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
+    let mut identity =
+        SubjectIdentity::new(&row.tenant, row.customer.as_ref()).with_numbers(row.known_numbers());
+    // Another customer may share the address.
+    let address = row
+        .data
+        .values
+        .get(EMAIL)
+        .filter(|_| row.customer.is_none());
+    identity.emails.extend(address.cloned());
+    identity.emails.extend_from_slice(&row.lead.emails);
+    identity
+}
+
+/// The key has the tenant, the kind of subject and its name.
+fn statistics_client(at: &Context<'_>) -> Option<ClientName> {
+    let (kind, name) = (at.name(1)?, at.name(2)?);
+    let is_queue = kind == "queue"
+        || Medium::ALL
+            .iter()
+            .any(|medium| medium.subject_kinds().0 == kind);
+    match is_queue {
+        true => at.queue_client(&name.into()),
+        false => (kind == "client").then(|| name.into()),
+    }
+}

@@ -1,0 +1,304 @@
+//! A declaration without its row type, for code that walks all tables.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_model::encoding::{decode, decode_row, encode_row};
+use strowger_model::ids::ClientName;
+use strowger_model::ports::{RowsRead, Table};
+
+use super::{
+    Age, Client, Context, Declaration, Erasure, Expiry, Key, Period, Retention, RowRef, Subject,
+};
+use crate::State;
+use crate::crm::personal_data::{ErasureAction, SubjectScanner};
+use crate::table::RowKey;
+
+/// The personal data in a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PersonalData {
+    /// See [`Subject::None`].
+    None,
+    /// See [`Subject::Derived`].
+    Derived,
+    /// Rows belong to a person, and are erased.
+    Owned,
+    /// Rows belong to a person, and outlive an erasure.
+    Retained,
+    /// Rows may mention anybody.
+    Mentioned,
+}
+
+/// Any table. Methods take stored values.
+pub trait AnyTable: Sync {
+    /// Its number and name.
+    fn table(&self) -> Table;
+    /// Its personal data.
+    fn personal_data(&self) -> PersonalData;
+    /// True if rows can belong to a client.
+    fn has_client(&self) -> bool;
+    /// `None` unless rows are deleted by their own age.
+    fn period(&self) -> Option<Period>;
+    /// Whether this build can decode a row.
+    fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
+    /// A row's client.
+    fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName>;
+    /// Whether a row belongs to a person.
+    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool;
+    /// True if an erasure searches it on disk.
+    fn is_searched(&self) -> bool;
+    /// What an erasure does with a row.
+    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction;
+    /// The rows in memory that an erasure changes, each with its replacement.
+    fn traces_in_memory(
+        &self,
+        person: &SubjectScanner<'_>,
+        state: &State,
+        rows: &dyn RowsRead,
+    ) -> Vec<(Vec<u8>, Option<Vec<u8>>)>;
+    /// Replaces or removes a row in memory. Only `apply` may call this.
+    fn replace_in_memory(&self, state: &mut State, old: &[u8], new: Option<&[u8]>);
+    /// Up to `limit` expired rows in memory.
+    fn expired_in_memory(&self, state: &State, limit: usize) -> Vec<Vec<u8>>;
+    /// True if the retention sweep reads it on disk.
+    fn is_swept(&self) -> bool;
+    /// See [`Retention::AppendOnly`].
+    fn is_append_only(&self) -> bool;
+    /// The sweep's verdict; `None` if the row is unreadable or the table is not swept.
+    fn age(&self, state: &State, key: &[u8], value: &[u8]) -> Option<Age>;
+}
+
+impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
+    /// Decodes a stored row.
+    pub fn decode(&self, key: &[u8], value: &[u8]) -> Option<R> {
+        match self.key {
+            Key::Raw(read) => read(key, value),
+            Key::Memory(_) | Key::Disk(_) | Key::External => decode_row(value),
+        }
+    }
+
+    /// Reads the row at a key.
+    pub fn read(&self, rows: &dyn RowsRead, key: &[u8]) -> Option<R> {
+        self.decode(key, &rows.get(self.table, key)?)
+    }
+
+    /// A row's parent, which need not exist.
+    pub fn parent_of(&self, at: &Context<'_>, row: &R) -> Option<RowRef> {
+        self.parent?(at, row)
+    }
+
+    /// A row's client; `None` for the operator's own rows.
+    pub fn client_of(&self, at: &Context<'_>, row: &R) -> Option<ClientName> {
+        match self.client {
+            Client::None => None,
+            Client::Own(client) => client(at, row),
+            Client::Inherited => {
+                self.inherit(at, row, |parent, at, value| parent.client(at, value))?
+            }
+        }
+    }
+
+    /// Whether a row belongs to a person.
+    pub fn is_owned_by(&self, person: &SubjectScanner<'_>, at: &Context<'_>, row: &R) -> bool {
+        match self.subject {
+            Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,
+            Subject::Own(identity, _) => {
+                person.is_subject(at.rows, self.table, &identity(at, row), &|| {
+                    self.client_of(at, row)
+                })
+            }
+            Subject::Inherited(_) => {
+                self.inherit(at, row, |parent, at, value| {
+                    parent.belongs_to(person, at, value)
+                }) == Some(true)
+            }
+        }
+    }
+
+    fn inherit<T>(
+        &self,
+        at: &Context<'_>,
+        row: &R,
+        ask: impl FnOnce(&dyn AnyTable, &Context<'_>, &[u8]) -> T,
+    ) -> Option<T> {
+        let (table, key) = self.parent_of(at, row)?;
+        let value = at.rows.get(table, &key)?;
+        Some(ask(
+            super::declaration(table),
+            &Context {
+                site: at.site,
+                rows: at.rows,
+                key: &key,
+            },
+            &value,
+        ))
+    }
+
+    fn age_of(&self, state: &State, key: &[u8], row: &R) -> Option<Age> {
+        let (Retention::Swept(period, age) | Retention::AppendOnly(period, age)) = self.retention
+        else {
+            return None;
+        };
+        Some(age(&Expiry { state, period, key }, row))
+    }
+
+    fn is_on_disk(&self) -> bool {
+        !matches!(self.key, Key::Memory(_))
+    }
+}
+
+impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> {
+    fn table(&self) -> Table {
+        self.table
+    }
+
+    fn personal_data(&self) -> PersonalData {
+        match self.subject {
+            Subject::None => PersonalData::None,
+            Subject::Derived | Subject::Cached(_) => PersonalData::Derived,
+            Subject::Own(_, Erasure::Keep) | Subject::Inherited(Erasure::Keep) => {
+                PersonalData::Retained
+            }
+            Subject::Own(..) | Subject::Inherited(_) => PersonalData::Owned,
+            Subject::Mentioned(_) => PersonalData::Mentioned,
+        }
+    }
+
+    fn has_client(&self) -> bool {
+        !matches!(self.client, Client::None)
+    }
+
+    fn period(&self) -> Option<Period> {
+        self.retention.period()
+    }
+
+    fn is_readable(&self, key: &[u8], value: &[u8]) -> bool {
+        match self.key {
+            Key::Raw(read) => read(key, value).is_some(),
+            Key::Memory(_) | Key::Disk(_) | Key::External => decode::<R>(value).is_ok(),
+        }
+    }
+
+    fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName> {
+        self.client_of(at, &self.decode(at.key, value)?)
+    }
+
+    fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool {
+        matches!(self.subject, Subject::Own(..) | Subject::Inherited(_))
+            && person.may_own(self.table, value)
+            && self
+                .decode(at.key, value)
+                .is_some_and(|row| self.is_owned_by(person, at, &row))
+    }
+
+    fn is_searched(&self) -> bool {
+        self.is_on_disk()
+            && !matches!(
+                self.erasure(),
+                None | Some(Erasure::WithParent | Erasure::Keep)
+            )
+    }
+
+    fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction {
+        match self.erasure() {
+            Some(Erasure::Delete) if self.belongs_to(person, at, value) => ErasureAction::Goes,
+            Some(Erasure::Delete | Erasure::Redact) if self.is_on_disk() => {
+                person.redact_texts(value, None)
+            }
+            Some(Erasure::Edit(edit)) => {
+                let edited = self
+                    .decode(at.key, value)
+                    .and_then(|row| edit(person, &row));
+                edited.as_ref().map(encode_row).into()
+            }
+            Some(Erasure::Custom(trace)) => trace(person, at, value),
+            Some(Erasure::Delete | Erasure::Redact | Erasure::WithParent | Erasure::Keep)
+            | None => ErasureAction::Stays,
+        }
+    }
+
+    fn traces_in_memory(
+        &self,
+        person: &SubjectScanner<'_>,
+        state: &State,
+        rows: &dyn RowsRead,
+    ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+        let (Key::Memory(resident), Some(erasure)) = (&self.key, self.erasure()) else {
+            return Vec::new();
+        };
+        let changed = (resident.rows)(state).iter().filter_map(|(key, row)| {
+            let key = key.bytes();
+            let at = person.context(rows, &key);
+            let new = match erasure {
+                Erasure::Delete if self.is_owned_by(person, &at, row) => None,
+                Erasure::Edit(edit) => {
+                    let edited = edit(person, row)?;
+                    Some(encode_row(
+                        &match person.narrowed(self.table, &at, &encode_row(row)) {
+                            Some(narrowed) => edit(&narrowed, row)?,
+                            None => edited,
+                        },
+                    ))
+                }
+                Erasure::Delete
+                | Erasure::Redact
+                | Erasure::WithParent
+                | Erasure::Custom(_)
+                | Erasure::Keep => return None,
+            };
+            Some((encode_row(row), new))
+        });
+        changed.collect()
+    }
+
+    fn replace_in_memory(&self, state: &mut State, old: &[u8], new: Option<&[u8]>) {
+        if let Key::Memory(resident) = &self.key
+            && let Some(old) = decode_row(old)
+        {
+            (resident.replace)(state, &(resident.key)(&old), new.and_then(decode_row));
+        }
+    }
+
+    fn expired_in_memory(&self, state: &State, limit: usize) -> Vec<Vec<u8>> {
+        let Key::Memory(resident) = &self.key else {
+            return Vec::new();
+        };
+        let mut expired = Vec::new();
+        for (key, row) in (resident.rows)(state) {
+            match self.age_of(state, &key.bytes(), row) {
+                Some(Age::Expired) if expired.len() < limit => expired.push(encode_row(row)),
+                Some(Age::Skipped) => {}
+                Some(Age::Expired | Age::Young) | None => break,
+            }
+        }
+        expired
+    }
+
+    fn is_swept(&self) -> bool {
+        self.is_on_disk()
+            && matches!(
+                self.retention,
+                Retention::Swept(..) | Retention::AppendOnly(..)
+            )
+    }
+
+    fn is_append_only(&self) -> bool {
+        matches!(self.retention, Retention::AppendOnly(..))
+    }
+
+    fn age(&self, state: &State, key: &[u8], value: &[u8]) -> Option<Age> {
+        self.age_of(state, key, &self.decode(key, value)?)
+    }
+}
+
+impl SubjectScanner<'_> {
+    /// Whether a row that contains its key belongs to the person.
+    pub fn owns<R: Serialize + DeserializeOwned, K: RowKey>(
+        &self,
+        rows: &dyn RowsRead,
+        table: &Declaration<R, K>,
+        row: &R,
+    ) -> bool {
+        let key = table.key_of(row).map_or_else(Vec::new, |key| key.bytes());
+        table.is_owned_by(self, &self.context(rows, &key), row)
+    }
+}

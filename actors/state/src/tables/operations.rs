@@ -1,0 +1,349 @@
+//! The tables of the cluster, its configuration, access control and logs.
+
+use std::net::IpAddr;
+
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::clients::storage::ClientStorageRow;
+use strowger_model::cluster::address::{AddressRow, NodeRow};
+use strowger_model::cluster::meta::{META_KEY, MetaRow};
+use strowger_model::crm::case::case_key;
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::decode;
+use strowger_model::ids::{ClientName, NodeId, RecordingId, TenantKey, TokenId, mint};
+use strowger_model::keys::site_key;
+use strowger_model::limits;
+use strowger_model::operations::alarm::AcknowledgementRow;
+use strowger_model::operations::condition::NodeAlarm;
+use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
+use strowger_model::operations::event::{EventRow, Value, event_position};
+use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};
+use strowger_model::operations::job::{JobQueueRow, JobRow, QueueId};
+use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::operations::quarantine::QuarantineRow;
+use strowger_model::operations::removed::RemovedRow;
+use strowger_model::ports::Table;
+use strowger_model::security::access::{AuditRow, TokenRow};
+use strowger_model::security::ban::{BanKey, BanRow};
+use strowger_model::security::user::UserRow;
+use strowger_model::site::row::SiteRow;
+
+use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use crate::compare::CompareRow;
+use crate::store::timer_of;
+
+register! {
+    META,
+    NODE<NodeRow, NodeId> in nodes,
+    ADDRESS<AddressRow, IpAddr> in addresses,
+    BLOB,
+    PROGRESS<JobCursor, TenantKey<ClusterJob>> in progress,
+    ALARM<NodeAlarm, (String, String)> in alarms,
+    ACKNOWLEDGEMENT<AcknowledgementRow, String> in acknowledgements,
+    QUARANTINE<QuarantineRow, String> in quarantine,
+    SITE,
+    REMOVED<RemovedRow, u64> in removed,
+    TIMER,
+    REPLY,
+    IDEMPOTENCY,
+    IDEMPOTENCY_INDEX,
+    EVENT,
+    AUDIT,
+    DEAD_LETTER<DeadLetterRow, u64> in dead_letters,
+    JOB,
+    JOB_QUEUE<JobQueueRow, QueueId> in job_queues,
+    CLIENT_STORAGE,
+    TOKEN<TokenRow, TokenId> in tokens,
+    USER<UserRow, String> in users,
+    SECRET,
+    BAN<BanRow, BanKey> in bans,
+}
+
+pub const META: Declaration<()> = Declaration::system(
+    Table::Meta,
+    1,
+    Key::Raw(|key, value| match key == META_KEY {
+        true => decode::<MetaRow>(value).map(drop).ok(),
+        false => decode::<CompareRow>(value).map(drop).ok(),
+    }),
+);
+
+pub const NODE: Declaration<NodeRow, NodeId> =
+    Declaration::system(Table::Node, 1, Key::memory(|row: &NodeRow| row.id));
+
+pub const ADDRESS: Declaration<AddressRow, IpAddr> = Declaration::system(
+    Table::Address,
+    1,
+    Key::memory(|row: &AddressRow| row.address),
+);
+
+pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|_, _| Some(())));
+
+pub const PROGRESS: Declaration<JobCursor, TenantKey<ClusterJob>> =
+    Declaration::system(Table::Progress, 1, Key::memory(JobCursor::key));
+
+pub const ALARM: Declaration<NodeAlarm, (String, String)> = Declaration {
+    table: Table::Alarm,
+    level: 2,
+    contents: "Active alarms, with the text of help requests",
+    key: Key::memory(|row: &NodeAlarm| (row.code.clone(), row.key.clone())),
+    client: Client::None,
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| {
+        Some(NodeAlarm {
+            what: person.redact_mentions(&row.what)?,
+            ..row.clone()
+        })
+    })),
+    parent: None,
+    retention: Retention::Until("cleared"),
+};
+
+pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> = Declaration::system(
+    Table::Acknowledgement,
+    2,
+    Key::memory(|row: &AcknowledgementRow| row.code.clone()),
+);
+
+pub const QUARANTINE: Declaration<QuarantineRow, String> = Declaration::system(
+    Table::Quarantine,
+    3,
+    Key::memory(|row: &QuarantineRow| row.kind.clone()),
+);
+
+pub const SITE: Declaration<SiteRow> = Declaration {
+    table: Table::Site,
+    level: 1,
+    contents: "Site file versions, with their audio files",
+    key: Key::Disk(|row| site_key(&row.site.tenant, row.version)),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const REMOVED: Declaration<RemovedRow, u64> = Declaration {
+    table: Table::Removed,
+    level: 2,
+    contents: "Settings, users and tokens of removed site objects, for a rollback",
+    key: Key::memory(|row: &RemovedRow| row.id),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::REMOVED_KEPT_MS), |age, row| {
+        age.since(None, None, row.removal.at)
+    }),
+};
+
+pub const TIMER: Declaration<Deadline> = Declaration {
+    table: Table::Timer,
+    level: 1,
+    contents: "Deadlines",
+    key: Key::Raw(|key, value| Some(timer_of(key).filter(|_| value.is_empty())?.1)),
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::Until("due"),
+};
+
+pub const REPLY: Declaration<()> = Declaration {
+    table: Table::Reply,
+    level: 1,
+    contents: "Replies to the latest commands, for retries",
+    key: Key::Raw(|_, _| Some(())),
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const IDEMPOTENCY: Declaration<IdempotencyRow> = Declaration {
+    table: Table::Idempotency,
+    level: 3,
+    contents: "Encrypted responses to requests with an idempotency key",
+    key: Key::Disk(|row| row.id.to_be_bytes().to_vec()),
+    client: Client::None,
+    subject: Subject::Cached(Erasure::Edit(|person, row| {
+        person.redact_keyed_request(row)
+    })),
+    parent: None,
+    retention: Retention::AppendOnly(Period::Fixed(limits::IDEMPOTENCY_MS), |age, row| {
+        age.since(None, Some(row.id), row.at)
+    }),
+};
+
+pub const IDEMPOTENCY_INDEX: Declaration<[u8; 8]> = Declaration {
+    table: Table::IdempotencyIndex,
+    level: 3,
+    contents: "The index of idempotency keys",
+    key: Key::Raw(|_, id| id.try_into().ok()),
+    client: Client::None,
+    subject: Subject::None,
+    parent: Some(|_, id| Some((Table::Idempotency, id.to_vec()))),
+    retention: Retention::Cascade(&[(Table::Idempotency, live_index_entries)]),
+};
+
+pub const EVENT: Declaration<EventRow> = Declaration {
+    table: Table::Event,
+    level: 1,
+    contents: "Events, with numbers, help requests and supervisor messages",
+    key: Key::Raw(|key, value| event_position(key).and(decode(value).ok())),
+    client: Client::Own(event_client),
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_event(value))),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::EVENTS_KEPT_MS), |age, row| {
+        let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
+        age.since(None, id, row.at)
+    }),
+};
+
+pub const AUDIT: Declaration<AuditRow> = Declaration {
+    table: Table::Audit,
+    level: 1,
+    contents: "Audit log",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.scan_audit(value))),
+    parent: None,
+    retention: Retention::AppendOnly(Period::Records, |age, row| {
+        age.since(
+            None,
+            age.key.first_chunk().copied().map(u64::from_be_bytes),
+            row.at,
+        )
+    }),
+};
+
+pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
+    table: Table::DeadLetter,
+    level: 2,
+    contents: "Dead letters of webhooks and CRM write-backs",
+    key: Key::memory(|row: &DeadLetterRow| row.id),
+    client: Client::Own(|at, row| match &row.delivery {
+        Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(at, event)),
+        Delivery::Call { call, .. } => read_cdr(at.rows, *call)?.client,
+    }),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_dead_letter(row))),
+    parent: None,
+    retention: Retention::Swept(Period::Records, |age, row| {
+        age.since(Some(&row.tenant), None, row.at)
+    }),
+};
+
+pub const JOB: Declaration<JobRow> = Declaration {
+    table: Table::Job,
+    level: 3,
+    contents: "Failed and delayed jobs, with the provider's error and a webhook's event",
+    key: Key::Disk(JobRow::key),
+    client: Client::Own(job_client),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.redact_job(row))),
+    parent: None,
+    retention: Retention::Rule(Period::Records),
+};
+
+pub const JOB_QUEUE: Declaration<JobQueueRow, QueueId> = Declaration::system(
+    Table::JobQueue,
+    3,
+    Key::memory(|row: &JobQueueRow| row.id.clone()),
+);
+
+pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
+    table: Table::ClientStorage,
+    level: 2,
+    contents: "Clients' storage use",
+    key: Key::External,
+    client: Client::Own(|at, _| at.name(1).map(ClientName::from)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const TOKEN: Declaration<TokenRow, TokenId> = Declaration {
+    table: Table::Token,
+    level: 1,
+    contents: "Tokens and sessions",
+    key: Key::memory(|row: &TokenRow| row.id),
+    client: Client::Own(|_, row| row.spec.client.clone()),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("they expire or are revoked"),
+};
+
+pub const USER: Declaration<UserRow, String> = Declaration {
+    table: Table::User,
+    level: 2,
+    contents: "Users, with their last login",
+    key: Key::memory(|row: &UserRow| row.access.name.clone()),
+    client: Client::Own(|_, row| row.access.client.clone()),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("removed"),
+};
+
+pub const SECRET: Declaration<()> = Declaration {
+    table: Table::Secret,
+    level: 1,
+    contents: "Passwords and keys",
+    key: Key::Raw(|_, _| Some(())),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("their extension, phone, trunk, account or token is removed"),
+};
+
+pub const BAN: Declaration<BanRow, BanKey> = Declaration {
+    table: Table::Ban,
+    level: 1,
+    contents: "Banned IP addresses",
+    key: Key::memory(BanRow::key),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("the ban ends"),
+};
+
+fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
+    if let Some(event) = &row.event {
+        return event_client(at, event).or_else(|| row.client.clone());
+    }
+    let entity = &row.status.job.entity;
+    let recording = |id: RecordingId| (Table::Recording, id.0.to_be_bytes().to_vec());
+    let (table, key) = entity
+        .parse()
+        .map(|id| at.call(id))
+        .or_else(|_| entity.parse().map(|id| at.conversation(id)))
+        .or_else(|_| entity.parse().map(recording))
+        .or_else(|_| {
+            entity
+                .parse()
+                .map(|id| (Table::Case, case_key(&at.site.tenant, id)))
+        })
+        .ok()?;
+    super::declaration(table).client(at, &at.rows.get(table, &key)?)
+}
+
+fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
+    let field = |wanted: &str| match &row.fields.iter().find(|(name, _)| name == wanted)?.1 {
+        Value::Text(text) => Some(text.as_str()),
+        Value::Number(_) | Value::Absent => None,
+    };
+    let of_call = || {
+        let call = row
+            .entity
+            .parse()
+            .ok()
+            .or_else(|| field("call")?.parse().ok());
+        let (table, key) = at.call(call?);
+        super::declaration(table).client(at, &at.rows.get(table, &key)?)
+    };
+    let of_entity = || match row.kind.split_once('.')?.0 {
+        "mailbox" => at.mailbox_client(&row.entity.as_str().into()),
+        "extension" => at.extension_client(&row.entity.as_str().into()),
+        "limit" => at.payer_client(&row.entity.parse().ok()?),
+        _ => None,
+    };
+    field("client")
+        .map(ClientName::from)
+        .or_else(of_call)
+        .or_else(of_entity)
+        .or_else(|| at.queue_client(&field("queue")?.into()))
+        .or_else(|| at.campaign_client(&field("campaign")?.into()))
+}

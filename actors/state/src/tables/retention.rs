@@ -1,0 +1,199 @@
+//! The retention that a table declares.
+
+use std::fmt;
+
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::limits::{self, DAY_MS};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+
+use super::Declaration;
+use crate::State;
+
+/// Given a parent's key, returns the keys of the rows to delete before it.
+pub type Cascade = fn(&dyn RowsRead, &[u8]) -> Vec<Vec<u8>>;
+
+/// When a table's rows are deleted.
+pub enum Retention<R> {
+    /// By the retention sweep, which asks for each row's age in key order.
+    Swept(Period, fn(&Expiry<'_>, &R) -> Age),
+    /// The same, but the sweep resumes after the last deleted key. No row may ever be inserted before that.
+    AppendOnly(Period, fn(&Expiry<'_>, &R) -> Age),
+    /// By a rule of its domain, which reads the period from here.
+    Rule(Period),
+    /// Whenever a row of one of these tables is deleted.
+    Cascade(&'static [(Table, Cascade)]),
+    /// By the rule that deletes the parent, which may take several batches.
+    WithParent,
+    /// Not by age, but on this event.
+    Until(&'static str),
+    /// Never.
+    Forever,
+}
+
+/// A retention period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Period {
+    /// `records_days`.
+    Records,
+    /// `records_days`, but at least [`limits::TASKS_DAYS`].
+    Tasks,
+    /// `recordings_days`.
+    Recordings,
+    /// `mailbox_days`.
+    Mailbox,
+    /// In ms.
+    Fixed(u64),
+}
+
+/// The sweep's verdict on a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Age {
+    /// It is deleted.
+    Expired,
+    /// It stays, and so do all later rows.
+    Young,
+    /// It stays, but later rows may have expired.
+    Skipped,
+}
+
+/// What a row's age is judged by.
+pub struct Expiry<'a> {
+    pub(super) state: &'a State,
+    pub(super) period: Period,
+    pub(super) key: &'a [u8],
+}
+
+impl Period {
+    /// Its length for a client's rows, or for the tenant's.
+    pub fn ms(self, site: Option<&Site>, client: Option<&ClientName>) -> u64 {
+        let records = site.map_or(limits::RECORDS_DAYS, |site| site.records_days_of(client));
+        let days = match self {
+            Self::Fixed(ms) => return ms,
+            Self::Records => records,
+            Self::Tasks => records.max(limits::TASKS_DAYS),
+            Self::Mailbox => site.map_or(limits::MAILBOX_DAYS, |site| site.mailboxes.days),
+            Self::Recordings => site.map_or(limits::RECORDINGS_DAYS, |site| {
+                let own = client.and_then(|name| site.clients.get(name)?.recordings_days);
+                own.unwrap_or(site.recordings.days)
+            }),
+        };
+        u64::from(days) * DAY_MS
+    }
+
+    /// Rows without a tenant get the longest period of any.
+    fn of_tenant(
+        self,
+        state: &State,
+        tenant: Option<&TenantId>,
+        client: Option<&ClientName>,
+    ) -> u64 {
+        let sites = state
+            .sites
+            .iter()
+            .filter(|(own, _)| tenant.is_none_or(|tenant| tenant == *own));
+        let longest = sites.map(|(_, row)| self.ms(Some(&row.site), client)).max();
+        longest.unwrap_or_else(|| self.ms(None, None))
+    }
+}
+
+impl<R> Retention<R> {
+    /// `None` unless rows are deleted by their own age.
+    pub fn period(&self) -> Option<Period> {
+        match self {
+            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => {
+                Some(*period)
+            }
+            Self::Cascade(_) | Self::WithParent | Self::Until(_) | Self::Forever => None,
+        }
+    }
+}
+
+impl<R, K> Declaration<R, K> {
+    /// How long its rows are kept; `u64::MAX` if they do not expire.
+    pub fn retention_ms(
+        &self,
+        state: &State,
+        tenant: Option<&TenantId>,
+        client: Option<&ClientName>,
+    ) -> u64 {
+        self.retention
+            .period()
+            .map_or(u64::MAX, |period| period.of_tenant(state, tenant, client))
+    }
+}
+
+impl Expiry<'_> {
+    /// The age of a row dated `at`. `id` is given if it was minted at that time.
+    pub(super) fn since(&self, tenant: Option<&TenantId>, id: Option<u64>, at: TimeMs) -> Age {
+        Age::expired_if(
+            self.state.retention_age(id, at) > self.period.of_tenant(self.state, tenant, None),
+        )
+    }
+
+    /// For rows that levels 1 and 2 keep indefinitely.
+    pub(super) fn since_level_3(&self, id: Option<u64>, at: TimeMs) -> Age {
+        if self.state.has_level(3) {
+            self.since(None, id, at)
+        } else {
+            Age::Young
+        }
+    }
+
+    pub(super) fn cutoff(&self) -> TimeMs {
+        self.state
+            .retention_now()
+            .before(self.period.of_tenant(self.state, None, None))
+    }
+}
+
+impl Age {
+    pub(super) fn expired_if(is_expired: bool) -> Self {
+        if is_expired {
+            Self::Expired
+        } else {
+            Self::Young
+        }
+    }
+
+    /// For a table whose keys are not in order of age.
+    pub(super) fn unordered(self) -> Self {
+        if self == Self::Young {
+            Self::Skipped
+        } else {
+            self
+        }
+    }
+
+    pub(super) fn unless(self, is_exempt: bool) -> Self {
+        if self == Self::Expired && is_exempt {
+            Self::Skipped
+        } else {
+            self
+        }
+    }
+}
+
+/// In Markdown, for the retention page.
+impl<R> fmt::Display for Retention<R> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Swept(period, _) | Self::AppendOnly(period, _) | Self::Rule(period) => {
+                match period {
+                    Period::Records => write!(out, "`records_days`"),
+                    Period::Tasks => {
+                        write!(out, "`records_days`, at least {} days", limits::TASKS_DAYS)
+                    }
+                    Period::Recordings => write!(out, "`recordings_days`"),
+                    Period::Mailbox => write!(out, "`mailbox_days`"),
+                    Period::Fixed(DAY_MS) => write!(out, "one day"),
+                    Period::Fixed(ms) => write!(out, "{} days", ms.div_ceil(DAY_MS)),
+                }
+            }
+            Self::Cascade(_) | Self::WithParent => write!(out, "as long as what they belong to"),
+            Self::Until(event) => write!(out, "until {event}"),
+            Self::Forever => write!(out, "indefinitely"),
+        }
+    }
+}

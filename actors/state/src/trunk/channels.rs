@@ -1,0 +1,148 @@
+//! The channels in use on each trunk, and its timeouts.
+
+use std::collections::BTreeSet;
+
+use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow};
+use strowger_model::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_model::ids::{LegId, TenantKey, TrunkName};
+use strowger_model::limits;
+use strowger_model::site::Site;
+use strowger_model::trunk::TrunkReachability;
+
+use crate::State;
+
+/// How long a destination of a trunk may send nothing at all, not even 100 Trying.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TrunkTimeout {
+    /// Then the next destination is tried, if there is one, ms.
+    pub next_ms: u64,
+    /// Then the leg ends, ms; `None` if it goes on for as long as SIP repeats the INVITE.
+    pub end_ms: Option<u64>,
+}
+
+impl State {
+    /// Channels of a trunk in use over the whole cluster.
+    pub fn channels_in_use(&self, trunk: &TenantKey<TrunkName>) -> usize {
+        self.channels.get(trunk).map_or(0, BTreeSet::len)
+    }
+
+    /// Channels of a trunk that only orphaned legs hold.
+    pub fn channels_releasing(&self, trunk: &TenantKey<TrunkName>) -> usize {
+        let held = self.channels.get(trunk).into_iter().flatten();
+        held.filter(|leg| self.orphaned_legs.contains_key(leg))
+            .count()
+    }
+
+    /// How long the far end of this leg over a trunk may send nothing at all. `None` for other
+    /// legs.
+    pub fn trunk_timeout(&self, call: &CallRow, leg: &LegRow) -> Option<TrunkTimeout> {
+        let LegRole::Trunk(name, _) = leg.transport_role() else {
+            return None;
+        };
+        let spec = self.site(&call.tenant)?.trunks.get(name)?;
+        let trunk = (call.tenant.clone(), name.clone());
+        let target = leg.target.as_ref();
+        let destination = target.and_then(|target| self.destination_of(&trunk, &target.uri));
+        let reach =
+            destination.map(|destination| self.destination_reachability(&trunk, &destination));
+        let (next_ms, end_ms) = if reach == Some(TrunkReachability::Down) {
+            let next_ms = spec.failover_ms.min(limits::TRUNK_DOWN_MS);
+            (next_ms, limits::TRUNK_DOWN_MS)
+        } else {
+            (spec.failover_ms, limits::TRUNK_SILENT_MS)
+        };
+        let least = leg
+            .continued_epoch()
+            .map_or(0, |_| limits::CONTINUED_INVITE_MS);
+        let (next_ms, end_ms) = (next_ms.max(least), end_ms.max(least));
+        Some(TrunkTimeout {
+            next_ms,
+            // An emergency call is never given up for want of another way.
+            end_ms: call.emergency.is_none().then_some(end_ms),
+        })
+    }
+
+    /// The trunk whose channel this leg holds while it lives.
+    pub fn trunk_of(call: &CallRow, leg: &LegRow) -> Option<TenantKey<TrunkName>> {
+        let name = match leg.transport_role() {
+            LegRole::Caller => call.from.trunk.clone()?,
+            LegRole::Trunk(name, _) => name.clone(),
+            LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => return None,
+        };
+        Some((call.tenant.clone(), name))
+    }
+
+    /// True when the trunk has a channel free and may begin another call now.
+    pub fn has_trunk_capacity(&self, site: &Site, trunk: &TenantKey<TrunkName>) -> bool {
+        let Some(spec) = site.trunks.get(&trunk.1) else {
+            return false;
+        };
+        let free = self.has_free_channel(trunk, spec.channels);
+        let row = self.trunks.get(trunk);
+        free && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
+    }
+
+    /// True if one of so many channels of a trunk is free. Most of those that forged calls hold count as free.
+    pub fn has_free_channel(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
+        let channels = usize::try_from(channels).unwrap_or(usize::MAX);
+        let in_use = self.channels_in_use(trunk);
+        let real = || in_use.saturating_sub(self.exempt_channels(trunk, channels));
+        in_use < channels || real() < channels
+    }
+
+    /// What it takes to end a leg without its owner.
+    pub fn orphaned_leg_row(&self, call: &CallRow, leg: &LegRow, cause: Cause) -> OrphanedLegRow {
+        let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
+        // A CANCEL has to match the INVITE, which another call may have sent.
+        let (address, epoch) = if leg.rings_from_other_call() {
+            (leg.address.unwrap_or(call.address), leg.epochs)
+        } else {
+            (call.address, call.epoch.saturating_add(leg.epochs))
+        };
+        OrphanedLegRow {
+            leg: leg.id,
+            call: call.id,
+            tenant: call.tenant.clone(),
+            address,
+            epoch: leg.continued_epoch().unwrap_or(epoch),
+            trunk: Self::trunk_of(call, leg).map(|(_, name)| name),
+            from: self.presented_caller_id(call, leg.transport_role()),
+            target: leg.target.clone(),
+            checkpoint: leg.checkpoint.clone(),
+            cause: match leg.want {
+                DesiredLegState::End(cause) => cause,
+                DesiredLegState::Alert | DesiredLegState::Answer => cause,
+            },
+            until,
+        }
+    }
+
+    /// Says what is broken about channels: those held must be those of live legs and orphaned legs,
+    /// no more and no fewer.
+    pub(crate) fn check_channels(&self, broken: &mut Vec<String>) {
+        let mut held: std::collections::BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>> =
+            std::collections::BTreeMap::new();
+        for call in self.calls.values() {
+            for leg in call.legs.iter().filter(|leg| leg.is_live()) {
+                if let Some(trunk) = Self::trunk_of(call, leg) {
+                    held.entry(trunk).or_default().insert(leg.id);
+                }
+            }
+        }
+        for row in self.orphaned_legs.values() {
+            if let Some(name) = &row.trunk {
+                let trunk = (row.tenant.clone(), name.clone());
+                held.entry(trunk).or_default().insert(row.leg);
+            }
+        }
+        if held != self.channels {
+            broken.push(String::from("channels held differ from live legs"));
+        }
+        for (trunk, legs) in &self.channels {
+            let peak = self.trunks.get(trunk).map_or(0, |row| row.peak);
+            if usize::try_from(peak).unwrap_or(0) < legs.len() {
+                broken.push(format!("trunk {}: more channels than its peak", trunk.1));
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! The address and state of a trunk's registration.
+
+use std::net::IpAddr;
+
+use strowger_model::cluster::address::AddressRow;
+use strowger_model::ids::{TenantKey, TrunkName};
+use strowger_model::site::TrunkAuth;
+use strowger_model::trunk::{TrunkReachability, TrunkState};
+
+use crate::State;
+
+impl State {
+    /// The service address that is registered at a trunk's carrier; `None` if the trunk does not
+    /// register, or no node serves any address. The addresses are ranked for each trunk, so that
+    /// trunks spread over them, and a trunk stays with its address as long as a node serves it.
+    pub fn registration_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        self.trunk_spec(trunk)?.registrar()?;
+        self.trunk_anchor(trunk)
+    }
+
+    /// The address whose holder registers and probes a trunk; `None` if any node will do.
+    pub fn trunk_anchor(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        self.trunk_spec(trunk)
+            .filter(|spec| spec.registrar().is_some() || self.has_several_networks())?;
+        let rank = |row: &&AddressRow| {
+            let text = format!("{} {} {}", row.address, trunk.0, trunk.1);
+            *blake3::hash(text.as_bytes()).as_bytes()
+        };
+        let rows = self.outbound_anchors().into_iter();
+        let served = rows.filter(|row| row.trouble.is_none());
+        served.max_by_key(rank).map(|row| row.address)
+    }
+
+    /// Whether calls can use a trunk, by its registration and its destinations.
+    pub fn trunk_state(&self, trunk: &TenantKey<TrunkName>) -> TrunkState {
+        let reach = self.trunk_reachability(trunk);
+        let spec = self.trunk_spec(trunk);
+        let Some(spec) = spec.filter(|spec| spec.registrar().is_some()) else {
+            return reach.into();
+        };
+        let row = self.trunks.get(trunk);
+        let registration = row.and_then(|row| row.registration.as_ref());
+        let own = match registration {
+            Some(known) if known.is_up => TrunkState::Up,
+            Some(_) => TrunkState::Down,
+            None if self.registration_address(trunk).is_some() => TrunkState::Registering,
+            None => TrunkState::Unknown,
+        };
+        match (own, reach) {
+            (_, TrunkReachability::Up) if spec.auth == TrunkAuth::Both => TrunkState::Up,
+            (TrunkState::Up, TrunkReachability::Down) => TrunkState::Down,
+            _ => own,
+        }
+    }
+}

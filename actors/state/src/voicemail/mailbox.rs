@@ -1,0 +1,141 @@
+//! Queries about mailboxes, their messages and greetings.
+
+use strowger_model::ids::{Extension, MailboxName, QueueName, RecordingId, TenantId, TenantKey};
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::security::tenure::{NameHandover, NameKind};
+use strowger_model::site::{MailboxOwner, MailboxSpec, Site};
+use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailCounts, VoicemailRow};
+
+use crate::State;
+
+impl State {
+    /// A mailbox of the site.
+    pub fn mailbox_spec(&self, key: &TenantKey<MailboxName>) -> Option<&MailboxSpec> {
+        self.site(&key.0)?.mailboxes.all.get(&key.1)
+    }
+
+    /// True if an extension has a mailbox.
+    pub fn has_mailbox(&self, key: &TenantKey<Extension>) -> bool {
+        let all = self.site(&key.0).map(|site| &site.mailboxes.all);
+        let Some(all) = all.filter(|all| !all.is_empty()) else {
+            return false;
+        };
+        let spec = all.get(&MailboxName::from(key.1.as_str()));
+        spec.is_some_and(|spec| spec.owner == MailboxOwner::Extension(key.1.clone()))
+    }
+
+    /// Everything in a mailbox, oldest first: messages, the greeting, and what is being spoken.
+    pub fn rows_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
+        let at = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
+        let rows = self.messages.range(at(0)..=at(u64::MAX));
+        rows.map(|(_, row)| row).filter(|row| row.removal.is_none())
+    }
+
+    /// The messages in a mailbox, oldest first.
+    pub fn voicemails_in(
+        &self,
+        key: &TenantKey<MailboxName>,
+    ) -> impl Iterator<Item = &VoicemailRow> {
+        self.rows_in(key).filter(|row| row.is_message())
+    }
+
+    /// The lowest message id that the box's portal user may hear, if that user has a predecessor (level 3).
+    pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
+        let (tenures, extension) = (self.tenures(&key.0), Extension::from(key.1.as_str()));
+        // Spares most boxes the scan of all users.
+        tenures.succession(&extension, u64::MAX)?;
+        let user = self.users.values().find(|user| {
+            user.access.tenant == key.0 && user.access.extension.as_ref() == Some(&extension)
+        })?;
+        tenures.succession(&extension, user.grant_id())
+    }
+
+    /// How many messages a mailbox has.
+    pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {
+        self.voicemail_counts_from(key, 0)
+    }
+
+    /// The same, from this message id on.
+    pub(crate) fn voicemail_counts_from(
+        &self,
+        key: &TenantKey<MailboxName>,
+        first: u64,
+    ) -> VoicemailCounts {
+        let (mut new, mut heard) = (0, 0);
+        for row in self.voicemails_in(key).filter(|row| row.id.0 >= first) {
+            match row.heard_at {
+                None => new += 1,
+                Some(_) => heard += 1,
+            }
+        }
+        VoicemailCounts { new, heard }
+    }
+
+    /// The message with this id.
+    pub fn voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        self.voicemail_or_greeting(id)
+            .filter(|row| row.is_message())
+    }
+
+    /// The message with this id, or the greeting that the owner of a mailbox has spoken.
+    pub fn voicemail_or_greeting(&self, id: RecordingId) -> Option<&VoicemailRow> {
+        let mut rows = self.messages.values();
+        rows.find(|row| row.id == id && row.ended_at.is_some() && row.removal.is_none())
+    }
+
+    /// The address that gets the messages of a mailbox by e-mail.
+    pub fn email_of(&self, key: &TenantKey<MailboxName>) -> Option<&str> {
+        self.mailbox_spec(key)?.email.as_deref()
+    }
+
+    /// The messages that are still to be sent by e-mail, each with the address that gets it.
+    pub fn voicemails_to_email(&self) -> impl Iterator<Item = (&VoicemailRow, &str)> {
+        let is_due = |row: &&VoicemailRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
+        let rows = self.messages.values().filter(is_due);
+        let hold = &self.meta.restore_hold;
+        let rows = rows.filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()));
+        rows.filter_map(move |row| {
+            let mailbox = (row.tenant.clone(), row.mailbox.clone());
+            Some((row, self.email_of(&mailbox)?))
+        })
+    }
+
+    /// The greeting that the owner of a mailbox has spoken.
+    pub fn personal_greeting(
+        &self,
+        key: &TenantKey<MailboxName>,
+        kind: GreetingKind,
+    ) -> Option<&VoicemailRow> {
+        let is_own =
+            |row: &&VoicemailRow| row.is_greeting && row.greeting == kind && row.ended_at.is_some();
+        self.rows_in(key).find(is_own)
+    }
+
+    /// The voicemail and greetings that `site` would take out of use. Messages stay accessible while
+    /// their extension or queue remains, even without a mailbox.
+    pub fn orphaned_voicemails(&self, site: &Site) -> impl Iterator<Item = &VoicemailRow> {
+        let in_use = self.messages.values().filter(|row| row.removal.is_none());
+        in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
+    }
+
+    /// The voicemail and greetings that a handover takes out of use.
+    pub fn handed_over_voicemails(
+        &self,
+        tenant: &TenantId,
+        handover: NameHandover<'_>,
+    ) -> impl Iterator<Item = &VoicemailRow> {
+        let has_mailbox = matches!(handover.kind, NameKind::Extension | NameKind::Queue);
+        let key = (tenant.clone(), MailboxName::from(handover.name));
+        let rows: Vec<&VoicemailRow> = self.rows_in(&key).filter(|_| has_mailbox).collect();
+        rows.into_iter()
+    }
+}
+
+pub fn has_owner(site: &Site, row: &VoicemailRow) -> bool {
+    let name = row.mailbox.as_str();
+    let is_named = || {
+        site.extensions.contains_key(&Extension::from(name))
+            || site.queues.contains_key(&QueueName::from(name))
+    };
+    site.mailboxes.all.contains_key(&row.mailbox) || !row.is_greeting && is_named()
+}

@@ -1,0 +1,90 @@
+//! How `apply` notifies the rest of its node: wake-ups for actors, and row changes for CTI.
+
+use strowger_model::call::CallRow;
+use strowger_model::conversation::WakeTopic;
+use strowger_model::ids::{
+    AgentId, CallId, Extension, QueueName, RecordingId, TenantId, TenantKey, TrunkName,
+};
+use strowger_model::operations::event::EventRow;
+
+use crate::State;
+
+/// Something on this node may have work to do. A wake-up may be lost or repeated
+/// without harm: rows say what is desired.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wake {
+    /// The row of this call changed or went.
+    Call(CallId),
+    /// Nodes, service addresses or bans changed.
+    Cluster,
+    /// A site was put in force.
+    Site(TenantId),
+    /// Events were written.
+    Events,
+    /// The first deadline may have changed.
+    Deadline,
+    /// An extension that phones watch may do something else, or other phones watch it.
+    Watched(TenantId, Extension),
+    /// The row of this recording changed or went.
+    Recording(RecordingId),
+    /// The file of this attachment was committed, or its row deleted.
+    Attachment(strowger_model::ids::AttachmentId),
+    /// A company's own system is to be asked which customer this call is with.
+    Card(CallId),
+    /// A conversation, inbox or outbox changed.
+    Conversation(WakeTopic),
+    /// The row of this agent changed, or the registration of the agent's station.
+    Agent(TenantKey<AgentId>),
+    /// The statistics of this queue changed.
+    Queue(TenantKey<QueueName>),
+    /// The actor of this trunk has exited, or its breaker changed.
+    Trunk(TenantKey<TrunkName>),
+    /// The registration of an extension changed that has `qualify_s` or an unresponsive contact.
+    Phone(TenantKey<Extension>),
+    /// Everything may have changed: a snapshot was installed.
+    All,
+}
+
+/// Where wake-ups go. Called from the apply thread; must not block.
+pub trait WakeSink: Send + 'static {
+    /// Passes wake-ups on, after their rows can be read. Those of a takeover also come earlier, as soon as
+    /// `SharedState` has the rows.
+    fn wake(&mut self, wakes: Vec<Wake>);
+}
+
+/// The rows that a log entry has changed, as far as CTI clients follow them.
+pub struct Changes<'s> {
+    /// Live calls.
+    pub calls: Vec<&'s CallRow>,
+    /// The final rows of the calls that it ended.
+    pub closed: &'s [CallRow],
+    /// Agents.
+    pub agents: Vec<&'s TenantKey<AgentId>>,
+    /// Extensions whose registrations or DND changed.
+    pub extensions: Vec<&'s TenantKey<Extension>>,
+    /// Its events.
+    pub events: &'s [EventRow],
+    /// The headers of its AMI user events.
+    pub user_events: &'s [Vec<(String, String)>],
+    /// A site was applied.
+    pub has_site: bool,
+    /// A token may have been revoked.
+    pub has_tokens: bool,
+}
+
+/// Sees the result of every log entry, whereas wake-ups coalesce. It runs under the state's write lock, and must not block.
+pub trait Observer: Send + Sync + 'static {
+    /// False while it needs no entries.
+    fn is_active(&self) -> bool;
+    /// An entry has been applied.
+    fn applied(&self, state: &State, changes: &Changes<'_>);
+    /// A snapshot has replaced the state.
+    fn restored(&self, state: &State);
+}
+
+/// For a state machine that runs offline, without actors.
+pub struct NoopWakeSink;
+
+impl WakeSink for NoopWakeSink {
+    fn wake(&mut self, _wakes: Vec<Wake>) {}
+}
