@@ -42,6 +42,8 @@ cache=${STROWGER_CACHE:-${XDG_CACHE_HOME:-${HOME:?HOME is not set}/.cache}/strow
 export PATH=$PATH:$cache/tools/cargo-nextest/bin:$cache/tools/cargo-deny/bin
 
 build_packages=(g++ make cmake libclang-dev ccache)
+# Node.js often comes from elsewhere, and an offline build needs none.
+[ -n "${STROWGER_NODE_MODULES:-}" ] || command -v npm >/dev/null || build_packages+=(npm)
 package_packages=(dpkg-dev)
 demo_packages=(espeak-ng libspandsp-dev ghostscript)
 test_packages=(

@@ -375,7 +375,7 @@ fn csv_text(cell: Cell) -> String {
             Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S").to_string(),
             Err(_) => String::new(),
         },
-        Cell::Text(text) if strowger_table::cell::needs_guard(&text) => format!("'{text}"),
+        Cell::Text(text) if strowger_formats::table::cell::needs_guard(&text) => format!("'{text}"),
         Cell::Text(text) => text,
     }
 }

@@ -1,11 +1,11 @@
-//! Tests that encodings on disk and between nodes stay as recorded in `tests/frozen/`.
+//! Tests that encodings on disk and between nodes stay as recorded in `tests/kit/src/frozen/`.
 
 use std::path::Path;
 
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_frozen::Listing;
+use strowger_kit::frozen::Listing;
 use strowger_lease::{LeaseRequest, LeaseResponse};
 use strowger_port::FEATURE_LEVEL;
 use strowger_port::{NodeNumber, Proposal};
@@ -39,7 +39,7 @@ impl Added {
     }
 
     fn check(&self, of: &str) {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kit/src/frozen");
         self.0.check(&folder.join(of), FEATURE_LEVEL);
     }
 }

@@ -15,30 +15,33 @@ use async_trait::async_trait;
 use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
+use strowger_analytics::statistics::mos::MosHistogram;
+use strowger_audio::speech::sounds::AudioCache;
+use strowger_audio::speech::tts::{self, TtsEngine};
+use strowger_background::crm::{connector, segmentation, sync};
+use strowger_background::notifications::{voicemail, webhooks};
+use strowger_background::reporting::reports;
 use strowger_cluster::identity::Keyring;
 use strowger_cluster::{Cluster, ClusterConfig, FenceReason, Liveness, Role, Timing, repair};
-use strowger_crm::{connector, segmentation, sync};
 use strowger_cti::{Feed, Handlers};
 use strowger_engine::ExchangeMachine;
 use strowger_http::api;
-use strowger_lookup::Lookups;
 use strowger_media::EngineConfig;
 use strowger_model::call::quality::LiveQuality;
 use strowger_model::command::codec::{encode_step, is_proposer_local};
 use strowger_model::ids::{LegId, NodeId, RecordingId, TenantKey, TrunkName};
 use strowger_model::ports::Machine;
 use strowger_model::site::Site;
-use strowger_notifications::{voicemail, webhooks};
 use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::blobs::{BlobSource, Blobs};
 use strowger_platform::certificate::{Certificate, Certificates};
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::{self, DiskWatch};
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::lookup::Lookups;
 use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
-use strowger_reporting::reports;
 use strowger_service::cluster::liveness;
 use strowger_service::conversation::{presence, presence_monitor};
 use strowger_service::desktop::softphone::WebPorts;
@@ -47,10 +50,7 @@ use strowger_service::{NodeContext, NodeFacade};
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::ladder::TracedMessage;
 use strowger_sip::transport::{LocalCertResolver, Network, RateLimits};
-use strowger_speech::sounds::AudioCache;
-use strowger_speech::tts::{self, TtsEngine};
 use strowger_state::SharedState;
-use strowger_statistics::mos::MosHistogram;
 use strowger_supervisor::task;
 use strowger_telephony::audio::quality;
 use strowger_telephony::failover::{addresses, host_status};
@@ -692,18 +692,18 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
         provisioning::serve(context, address)
     });
     start_reporting_feed(context, config);
-    context.spawn_job("transcription", strowger_transcription::run);
+    context.spawn_job("transcription", strowger_background::transcription::run);
     if let Some(settings) = config.backup.clone() {
         context.spawn_job("continuous-backup", move |context| {
-            strowger_backup::continuous::run(context, settings.clone())
+            strowger_tools::backup::continuous::run(context, settings.clone())
         });
     }
     context.spawn_job("archiver", move |context| {
-        strowger_backup::archiver::run(context, data.clone())
+        strowger_tools::backup::archiver::run(context, data.clone())
     });
     let smtp = config.mail.clone();
     context.spawn_job("fax-mail", move |context| {
-        strowger_notifications::fax::run(context, smtp.clone())
+        strowger_background::notifications::fax::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
     context.spawn_job("voicemail-mail", move |context| {
@@ -712,7 +712,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let smtp = config.mail.clone();
     // It has to report this node's own fence.
     context.spawn("alarm-mail", move |context| {
-        strowger_notifications::alarms::run(context, smtp.clone())
+        strowger_background::notifications::alarms::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
     context.spawn_job("reports", move |context| {
@@ -720,18 +720,21 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     });
     let smtp = config.mail.clone();
     context.spawn_job("targets", move |context| {
-        strowger_reporting::targets::run(context, smtp.clone())
+        strowger_background::reporting::targets::run(context, smtp.clone())
     });
-    strowger_channels::install(context);
+    strowger_background::channels::install(context);
     context.spawn_job("crm-sync", sync::run);
     context.spawn_job("segmentation", segmentation::run);
-    context.spawn_job("campaigns", strowger_outbound::run);
-    context.spawn_job("number-audit", strowger_outbound::number_audit::run);
-    context.spawn_job("erasure-search", strowger_gdpr::search::run);
-    context.spawn_job("erasure-wipe", strowger_gdpr::wipe::run);
+    context.spawn_job("campaigns", strowger_background::outbound::run);
+    context.spawn_job(
+        "number-audit",
+        strowger_background::outbound::number_audit::run,
+    );
+    context.spawn_job("erasure-search", strowger_background::gdpr::search::run);
+    context.spawn_job("erasure-wipe", strowger_background::gdpr::wipe::run);
     context.spawn_job("webhooks", webhooks::run);
     context.spawn_job("crm-writes", connector::write_back::run);
-    context.spawn_job("case-actions", strowger_crm::case_actions::run);
+    context.spawn_job("case-actions", strowger_background::crm::case_actions::run);
 }
 
 fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {

@@ -1,17 +1,17 @@
 //! Checks the encodings of rows that only the daemon reads, and of messages between daemons,
-//! against their descriptions in `tests/frozen/`.
+//! against their descriptions in `tests/kit/src/frozen/`.
 
 use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_frozen::Listing;
+use strowger_audio::recording::attachments::AttachmentRequest;
+use strowger_audio::recording::chunk::ChunkIndex;
+use strowger_kit::frozen::Listing;
 use strowger_model::encoding;
 use strowger_model::ports::FEATURE_LEVEL;
 use strowger_platform::peer::{BlobChunk, BlobsPresent, PeerRequest, PeerStatus, SipMessages};
 use strowger_platform::secrets::DigestHashes;
-use strowger_recording::attachments::AttachmentRequest;
-use strowger_recording::chunk::ChunkIndex;
 use strowger_telephony::failover::checkpoint::{Checkpoint, KeyedCheckpoint};
 use strowger_telephony::failover::peer_relay::PeerRelayMessage;
 
@@ -34,6 +34,6 @@ fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<ChunkIndex>(listing, "Passages");
     let listing = add::<SipMessages>(listing, "SipMessages");
     let listing = add::<AttachmentRequest>(listing, "AttachmentRequest");
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kit/src/frozen");
     listing.check(&folder, FEATURE_LEVEL);
 }

@@ -5,12 +5,12 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use strowger_analytics::query;
-use strowger_backup::migrate::{self, MigrateOptions};
-use strowger_backup::{BackupOptions, RestoreOptions};
 use strowger_node::daemon;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{Exit, OperatorError, code};
 use strowger_platform::{logging, systemd};
+use strowger_tools::backup::migrate::{self, MigrateOptions};
+use strowger_tools::backup::{BackupOptions, RestoreOptions};
 use strowger_tools::demo::{self, DemoOptions};
 use strowger_tools::doctor;
 use strowger_tools::setup::{self, MoveOptions, SetupOptions};
@@ -116,11 +116,11 @@ fn main() -> ExitCode {
         Verb::Move(options) => setup::relocate(&options),
         Verb::Run { config } => run(&config),
         Verb::Doctor { data, output } => {
-            let files = strowger_recording::attachments::AttachmentStore::new(&data);
+            let files = strowger_audio::recording::attachments::AttachmentStore::new(&data);
             doctor::run(&data, output, |file| files.get(file).is_some())
         }
-        Verb::Backup(options) => strowger_backup::backup(&options),
-        Verb::Restore(options) => strowger_backup::restore(&options),
+        Verb::Backup(options) => strowger_tools::backup::backup(&options),
+        Verb::Restore(options) => strowger_tools::backup::restore(&options),
         Verb::Migrate(options) => migrate::migrate(&options),
         Verb::Repair { config } => repair::run(&config, daemon::cluster_config),
         Verb::Recover { config, force } => recover::run(&config, force),
@@ -131,7 +131,7 @@ fn main() -> ExitCode {
             Ok(())
         }
         Verb::FaxModem => {
-            strowger_fax::child::run();
+            strowger_media::fax::child::run();
             Ok(())
         }
     };

@@ -5,6 +5,10 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use strowger_actors::host::ActorHost;
 use strowger_analytics::Analytics;
+use strowger_audio::recording::attachments::Attachments;
+use strowger_audio::recording::chunk::ChunkIndex;
+use strowger_audio::recording::writer::Recordings;
+use strowger_audio::speech::tts::TtsEngine;
 use strowger_cluster::{Cluster, PeerHandler, RequestPriority};
 use strowger_model::encoding;
 use strowger_model::ports::NodeNumber;
@@ -15,11 +19,7 @@ use strowger_platform::peer::{
     ACTORS, ATTACHMENTS, ActorRequest, BlobChunk, BlobsPresent, EDGE, PeerRequest, REPORTING,
     SipMessages, status,
 };
-use strowger_recording::attachments::Attachments;
-use strowger_recording::chunk::ChunkIndex;
-use strowger_recording::writer::Recordings;
 use strowger_sip::endpoint::Endpoint;
-use strowger_speech::tts::TtsEngine;
 use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;

@@ -96,13 +96,24 @@ done <"$work/list" | xargs -0 sha256sum | awk -v work="$work" -v sources="$sourc
         }
     }' >"$work/texts"
 
+modules=${STROWGER_NODE_MODULES:-$work/node_modules}
+if [ -z "${STROWGER_NODE_MODULES:-}" ]; then
+    cp node/web/vendor/package{,-lock}.json "$work"
+    (cd "$work" && npm ci --omit=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2)
+fi
+
 {
     printf 'The programs contain these libraries. Their licenses follow, each text once.\n\n'
     awk -F'|' '{ printf "%-44s %s\n", $1, $2 }' "$work/list"
     cat "$work/texts"
-    for licence in node/http/src/api/page/{,vendor/}*.LICENSE; do
-        printf '\n%s\n%s\n\n' "--------" "  $(basename "$licence" .LICENSE), in the agent desktop"
-        cat "$licence"
+    for library in "$modules"/*/package.json; do
+        library=${library%/*}
+        # It only bundles the others.
+        [ "${library##*/}" != esbuild ] || continue
+        files=("$library"/licen[cs]e*)
+        [ ${#files[@]} -gt 0 ] || fail "$library has no text of its license"
+        printf '\n%s\n%s\n\n' "--------" "  ${library##*/}, in the web pages"
+        cat "${files[@]}"
     done
     printf '\n%s\n%s\n\n' "--------" "  SQLite, in libsqlite3-sys"
     echo "Its authors have dedicated SQLite to the public domain."

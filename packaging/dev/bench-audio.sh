@@ -23,7 +23,7 @@ build .
 if [ $# -gt 0 ]; then
     mkdir -p "$work/source/node/media/examples"
     git archive "$1" | tar -xm -C "$work/source"
-    cp -r node/media/examples/replay "$work/source/node/media/examples"
+    cp -r node/voice/media/examples/replay "$work/source/node/media/examples"
     # In a shared target directory, cargo would mistake one tree's crates for the other's.
     target=$target/bench-audio build "$work/source"
 fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates node/dialplan/src/phone/metadata.rs from libphonenumber's metadata.
+"""Generates node/voice/dialplan/src/phone/metadata.rs from libphonenumber's metadata.
 
 Needs the `phonenumbers` package, in the version that packaging/dev/lint/requirements.txt pins.
 The metadata is copyright The Libphonenumber Authors, under the Apache License 2.0.
@@ -13,7 +13,7 @@ from pathlib import Path
 import phonenumbers
 from phonenumbers import PhoneMetadata
 
-OUTPUT = Path(__file__).resolve().parents[2] / "node/dialplan/src/phone/metadata.rs"
+OUTPUT = Path(__file__).resolve().parents[2] / "node/voice/dialplan/src/phone/metadata.rs"
 DIGITS = "0123456789"
 SUBSCRIBER = ("fixed_line", "mobile")
 SERVICE = ("toll_free", "shared_cost", "personal_number", "voip", "pager", "uan", "voicemail")

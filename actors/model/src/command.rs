@@ -919,7 +919,7 @@ pub enum Reply {
 /// Why a command was refused.
 ///
 /// `apply` stores the `Display` text in rows, events and replies, so it must not change. To reword it for users, edit
-/// `node/api/src/wording.txt`.
+/// `node/interfaces/api/src/wording.txt`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename = "Refusal")]
 pub enum Rejection {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
-use strowger_table::{Error, Source, Table};
+use strowger_formats::table::{Error, Source, Table};
 
 use super::{Session, crm, outbound};
 use crate::client::Client;

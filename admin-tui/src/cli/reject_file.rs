@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use strowger_api::CustomerReject;
-use strowger_table::{REJECT_COLUMNS, Row, Table, cell};
+use strowger_formats::table::{REJECT_COLUMNS, Row, Table, cell};
 
 use super::table::TableArgs;
 use crate::cli::embedded_import::note;

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
 use strowger_api::{CustomerReject, ImportCheck, Problem};
-use strowger_table::date::DateOrder;
-use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
+use strowger_formats::table::date::DateOrder;
+use strowger_formats::table::{Error, Locale, Options, Row, Schema, Source, Table};
 
 use super::Session;
 use super::reject_file::Rejects;

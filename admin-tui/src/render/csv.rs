@@ -5,7 +5,7 @@
 //! Times and durations are not converted, so that a spreadsheet can compute with them. Formulas get an apostrophe.
 
 use serde_json::Value;
-use strowger_table::cell::is_formula;
+use strowger_formats::table::cell::is_formula;
 
 use super::shapes::Shape;
 use crate::text;

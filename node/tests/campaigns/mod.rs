@@ -239,7 +239,9 @@ async fn impossible_dnc_entry_blocks_the_real_number_and_raises_an_alarm() {
             .await
             .is_ok()
     );
-    tokio::spawn(strowger_outbound::number_audit::run(bench.context.clone()));
+    tokio::spawn(strowger_background::outbound::number_audit::run(
+        bench.context.clone(),
+    ));
     let alarmed = async {
         while !bench.get("/v1/alarms").await.to_string().contains("SW0703") {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_crm::sync;
+use strowger_background::crm::sync;
 use strowger_model::ids::CopyName;
 
 use super::{Bench, SITE, bench, free_port, text_at, upload};

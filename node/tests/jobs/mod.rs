@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strowger_jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict};
+use strowger_background::jobs::{
+    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict,
+};
 use tokio::time::{sleep, timeout};
 
 use super::{Bench, text_at};
@@ -105,7 +107,7 @@ impl Queue for Scripted {
 async fn failures_are_listed_and_resolved_by_filter() {
     let bench = Bench::for_two("", &[]).await;
     let queue = Scripted::new(&["bounces", "hangs", "panics", "quota"], 2);
-    tokio::spawn(strowger_jobs::run(
+    tokio::spawn(strowger_background::jobs::run(
         Arc::clone(&bench.context),
         Arc::clone(&queue),
     ));
@@ -171,7 +173,7 @@ async fn successor_does_not_repeat_a_claimed_job() {
     let bench = Bench::for_two("", &[]).await;
     let queue = Scripted::new(&["hangs"], 600);
     let start = || {
-        tokio::spawn(strowger_jobs::run(
+        tokio::spawn(strowger_background::jobs::run(
             Arc::clone(&bench.context),
             Arc::clone(&queue),
         ))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use strowger_audio::speech::sounds::AudioCache;
 use strowger_media::EngineConfig;
 use strowger_model::command::Command;
 use strowger_model::ids::NodeId;
@@ -18,7 +19,6 @@ use strowger_sip::message::{
 };
 use strowger_sip::phone::{Phone, PhoneConfig};
 use strowger_sip::transport::Protocol;
-use strowger_speech::sounds::AudioCache;
 use strowger_telephony::{SipPorts, Telephony, TelephonyDeps};
 use strowger_tests::poll::DEADLINE;
 use tokio::net::UdpSocket;

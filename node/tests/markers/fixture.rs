@@ -212,7 +212,7 @@ impl Fixture {
                 let month =
                     BillingMonth::containing(&bench.context.state.read(), &target.into(), now)
                         .expect("a client");
-                strowger_reporting::statements::finalise(&bench.context, month)
+                strowger_background::reporting::statements::finalise(&bench.context, month)
                     .await
                     .expect("stored");
             }

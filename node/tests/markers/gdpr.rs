@@ -208,7 +208,7 @@ async fn assert_erasure(fixture: &Fixture) {
 pub(super) async fn erase(fixture: &Fixture) {
     let context = &fixture.bench.context;
     start_erasure(fixture).await;
-    let job = tokio::spawn(strowger_gdpr::search::run(Arc::clone(context)));
+    let job = tokio::spawn(strowger_background::gdpr::search::run(Arc::clone(context)));
     let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
     tokio::time::timeout(Duration::from_secs(60), done)
         .await

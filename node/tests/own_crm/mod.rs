@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
-use strowger_crm::connector::{screen_pop, write_back};
+use strowger_background::crm::connector::{screen_pop, write_back};
 use strowger_model::ids::{CallId, CustomerId, NodeId};
 use strowger_tests::poll::DEADLINE;
 use tokio::time::timeout;

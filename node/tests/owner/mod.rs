@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 use strowger_api::Kind;
-use strowger_crm::segmentation;
-use strowger_table::{Options, Table, crm};
+use strowger_background::crm::segmentation;
+use strowger_formats::table::{Options, Table, crm};
 
 use super::{Bench, SITE, bench, text_at, upload};
 

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use strowger_audio::recording::catalog::Catalog;
+use strowger_audio::recording::chunk;
+use strowger_audio::recording::writer::Recordings;
 use strowger_media::Clip;
 use strowger_model::call::{Cause, LegRole};
 use strowger_model::command::Observation;
@@ -13,9 +16,6 @@ use strowger_model::recording::RecordingRow;
 use strowger_node::peer_service::PeerService;
 use strowger_platform::certificate::Certificates;
 use strowger_platform::disk::DiskWatch;
-use strowger_recording::catalog::Catalog;
-use strowger_recording::chunk;
-use strowger_recording::writer::Recordings;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 

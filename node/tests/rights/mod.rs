@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use strowger_gdpr::search;
+use strowger_background::gdpr::search;
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{
     ConversationChange, ConversationParty, InboundMessage, MessageContent, read,

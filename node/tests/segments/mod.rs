@@ -2,7 +2,7 @@
 //! agent.
 
 use serde_json::{Value, json};
-use strowger_crm::segmentation;
+use strowger_background::crm::segmentation;
 
 use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::bench;
 
-const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/http/src/api/page");
+const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/web");
 const REGENERATE: &str = "Regenerate with: STROWGER_RECORD=1 make test ONLY=typescript";
 
 #[tokio::test(flavor = "multi_thread")]

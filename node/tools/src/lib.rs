@@ -1,13 +1,15 @@
-//! The work of `strowgerd` besides running a node: founding and joining, moving, recovering, and the demonstration.
+//! The operator's tools in `strowgerd`.
 //!
 //! | module | what it does |
 //! |---|---|
 //! | [`setup`] | `init`, `join` and `move`: node file, checks of the machine |
+//! | [`backup`] | snapshot and continuous backup, restore, migration and the recording archive |
 //! | [`doctor`] | examining the data of a stopped node |
 //! | [`recover`] | going on with one survivor |
 //! | [`repair`] | replacing a damaged store from the peers |
-//! | [`demo`] | a three-node exchange on one machine |
+//! | [`demo`] | a three-node cluster on one machine |
 
+pub mod backup;
 pub mod demo;
 pub mod doctor;
 pub mod limits;

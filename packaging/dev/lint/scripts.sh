@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lints the shell, Python, JavaScript and TypeScript files of the repository, tests included, and
-# type-checks those that are not tests. Vendored libraries and the files in exempt.txt are skipped.
+# type-checks those that are not tests. The files in exempt.txt are skipped.
 #
 # A language's tools are installed when it has a file to check.
 set -euo pipefail
@@ -27,8 +27,7 @@ tools_folder() {
     echo "$cache/tools/lint-$(sha256sum <"$1" | cut -c1-12)"
 }
 
-files=$(git -c core.quotePath=false ls-files --cached --others --exclude-standard ':!*.rs' ':!*.md' \
-    ':!*/vendor/*.js')
+files=$(git -c core.quotePath=false ls-files --cached --others --exclude-standard ':!*.rs' ':!*.md')
 while IFS= read -r file; do
     [ -f "$file" ] || continue
     case $(language_of "$file") in
@@ -39,7 +38,8 @@ while IFS= read -r file; do
         ;;
     js | mjs | cjs | jsx | ts | mts | cts | tsx)
         web+=("$file")
-        is_test "$file" || web_source+=("$file")
+        # An entry point in vendor/ only re-exports a library, whose types are in a .d.ts file.
+        is_test "$file" || [[ $file = */vendor/*.js ]] || web_source+=("$file")
         ;;
     esac
 done < <(grep -vxFf "$config/exempt.txt" <<<"$files")

@@ -1,6 +1,6 @@
 //! AMI: fragmentation does not change a request, and no value can inject a header.
 
-#[path = "../../../node/cti/src/ami/message.rs"]
+#[path = "../../../node/interfaces/cti/src/ami/message.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod message;
 

@@ -1,9 +1,9 @@
 //! CSTA: frames encode to the bytes they came from, and no text can inject an element.
 
-#[path = "../../../node/cti/src/csta/frame.rs"]
+#[path = "../../../node/interfaces/cti/src/csta/frame.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod frame;
-#[path = "../../../node/cti/src/csta/xml.rs"]
+#[path = "../../../node/interfaces/cti/src/csta/xml.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod xml;
 

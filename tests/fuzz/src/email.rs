@@ -1,12 +1,12 @@
 //! E-mail: attachments stay byte-identical, HTML has no active content, and output is linear in the input.
 
-#[path = "../../../node/channels/src/email/encoding.rs"]
+#[path = "../../../node/background/src/channels/email/encoding.rs"]
 mod encoding;
-#[path = "../../../node/channels/src/email/html.rs"]
+#[path = "../../../node/background/src/channels/email/html.rs"]
 mod html;
-#[path = "../../../node/channels/src/email/mime.rs"]
+#[path = "../../../node/background/src/channels/email/mime.rs"]
 mod mime;
-#[path = "../../../node/channels/src/email/tnef.rs"]
+#[path = "../../../node/background/src/channels/email/tnef.rs"]
 mod tnef;
 
 use base64::prelude::{BASE64_STANDARD, Engine};

@@ -17,14 +17,20 @@ mod smpp;
 mod t38;
 
 // What the included files import from their crate roots.
-#[path = "../../../node/channels/src/attachment.rs"]
+#[path = "../../../node/background/src/channels/attachment.rs"]
 mod attachment;
-#[path = "../../../node/channels/src/limits.rs"]
+#[path = "../../../node/background/src/channels/limits.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod limits;
-#[path = "../../../node/fax/src/link.rs"]
+#[path = "../../../node/voice/media/src/fax/link.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod link;
+mod channels {
+    pub(crate) use crate::{attachment, limits};
+}
+mod fax {
+    pub(crate) use crate::link;
+}
 
 /// Panics if the input reveals a bug.
 pub type Target = fn(&[u8]);

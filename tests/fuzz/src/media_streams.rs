@@ -1,6 +1,6 @@
 //! Media Streams: a bot's marks come back unchanged, and its data stays bounded text.
 
-#[path = "../../../node/telephony/src/streams/protocol.rs"]
+#[path = "../../../node/voice/telephony/src/streams/protocol.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod protocol;
 

@@ -1,14 +1,14 @@
 //! SMPP: PDUs encode to the bytes they came from, deliveries stay bounded, and any text survives segmentation.
 
-#[path = "../../../node/channels/src/sms/alphabet.rs"]
+#[path = "../../../node/background/src/channels/sms/alphabet.rs"]
 mod alphabet;
-#[path = "../../../node/channels/src/sms/limits.rs"]
+#[path = "../../../node/background/src/channels/sms/limits.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod limits;
-#[path = "../../../node/channels/src/sms/pdu.rs"]
+#[path = "../../../node/background/src/channels/sms/pdu.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]
 mod pdu;
-#[path = "../../../node/channels/src/sms/receipt.rs"]
+#[path = "../../../node/background/src/channels/sms/receipt.rs"]
 mod receipt;
 
 use std::pin::pin;

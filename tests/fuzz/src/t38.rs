@@ -3,7 +3,7 @@
 //! The input is the 16-bit datagram limit and a redundancy flag, then records of a loss flag, a length and data.
 //! Each record is decoded as a datagram, and also sent as an IFP packet.
 
-#[path = "../../../node/fax/src/child/udptl.rs"]
+#[path = "../../../node/voice/media/src/fax/child/udptl.rs"]
 mod udptl;
 
 use self::udptl::Udptl;

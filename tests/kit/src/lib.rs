@@ -3,6 +3,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | [`dialer`] | a predictive campaign on virtual time |
+//! | [`frozen`] | listings of stored encodings, and their comparison with the sealed ones |
 //! | [`log_text`] | log entries as lines of a golden log |
 //! | [`rows`] | one node's copy of the state machine, over rows in memory |
 //! | [`site`] | a small site |
@@ -13,6 +14,7 @@
 #[cfg(feature = "cluster")]
 pub mod cluster;
 pub mod dialer;
+pub mod frozen;
 pub mod log_text;
 pub mod rows;
 pub mod site;

@@ -38,11 +38,11 @@
 //!
 //! | module | repeats |
 //! |---|---|
-//! | `admission` | `node/telephony/src/signalling/admission.rs` |
-//! | `exchange` | `node/telephony/src/legs.rs`, and the legs of `node/sip` |
-//! | `routing` | `node/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
-//! | `channels::connector` | `node/channels/src/outbox.rs` and `inbound.rs` |
-//! | `erasure::job` | `node/gdpr/src/search.rs` and `wipe.rs` |
+//! | `admission` | `node/voice/telephony/src/signalling/admission.rs` |
+//! | `exchange` | `node/voice/telephony/src/legs.rs`, and the legs of `node/voice/sip` |
+//! | `routing` | `node/voice/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
+//! | `channels::connector` | `node/background/src/channels/outbox.rs` and `inbound.rs` |
+//! | `erasure::job` | `node/background/src/gdpr/search.rs` and `wipe.rs` |
 //! | `agreement` | openraft |
 //!
 //! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages,

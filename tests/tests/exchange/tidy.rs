@@ -6,35 +6,24 @@ use std::path::{Path, PathBuf};
 
 use strowger_tests::programs::repository;
 
-/// A crate depends only on earlier tiers. So an edit of the core rebuilds nothing in its own tier, and the domain crates
-/// do not know each other.
+/// A crate depends only on earlier tiers. So an edit of the engine rebuilds only the tiers after its own.
 const TIERS: &[&[&str]] = &[
     &["types", "port"],
     &["api", "lease", "supervisor"],
-    &["table", "document", "fax"],
+    &["formats"],
     &["planning"],
     &["model", "cluster", "sip", "media", "strowger"],
     &["state", "dialplan"],
-    &["actors", "engine"],
+    &["actors"],
     &["platform"],
-    &["analytics", "lookup", "recording", "speech", "statistics"],
+    &["analytics", "audio"],
     &["site", "telephony"],
-    &["service", "tools", "rehearsal"],
-    &["delivery", "jobs"],
-    &[
-        "backup",
-        "channels",
-        "crm",
-        "cti",
-        "gdpr",
-        "notifications",
-        "transcription",
-        "outbound",
-        "reporting",
-    ],
-    &["http"],
+    &["service"],
+    &["background", "cti"],
+    &["http", "engine"],
+    &["tools", "rehearsal"],
     &["node"],
-    &["frozen", "fuzz", "kit", "sim", "tests"],
+    &["fuzz", "kit", "sim", "tests"],
 ];
 /// The code that stands for "any code" in explanations.
 const EXAMPLE_CODE: &str = "SW0123";
@@ -237,7 +226,7 @@ fn only_listed_modules_bypass_the_scope() {
         .collect();
     let mut used = BTreeSet::new();
     for (path, text) in texts(&[".rs"]) {
-        let Some(file) = path.strip_prefix("node/http/src/") else {
+        let Some(file) = path.strip_prefix("node/interfaces/http/src/") else {
             continue;
         };
         let bypasses = words(&text).contains("Bypass") || text.contains(": State<");

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_frozen::Listing;
+use strowger_kit::frozen::Listing;
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{MessageContent, MessageId};
@@ -32,7 +32,7 @@ impl Visitor for RowType {
         table: &'static Declaration<R, K>,
     ) {
         if table.table == self.0 && !matches!(table.key, Key::Raw(_)) {
-            let name = strowger_frozen::stored_name::<R>();
+            let name = strowger_kit::frozen::stored_name::<R>();
             self.1 = std::mem::take(&mut self.1).of::<R>(&name, encode_row, decode_row);
         }
     }
@@ -42,7 +42,7 @@ impl Visitor for RowType {
 fn table(listing: Listing, table: Table) -> Listing {
     macro_rules! rows {
         ($($row:ty),*) => {{
-            listing$(.of::<$row>(&strowger_frozen::stored_name::<$row>(), encode_row, decode_row))*
+            listing$(.of::<$row>(&strowger_kit::frozen::stored_name::<$row>(), encode_row, decode_row))*
         }};
     }
     match table {
@@ -75,7 +75,7 @@ fn commands_and_rows_keep_their_encodings() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
 
-    let mut recorded = strowger_frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
+    let mut recorded = strowger_kit::frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
     // The address types of other crates.
     recorded.retain(|name, _| !name.ends_with("::V4") && !name.ends_with("::V6"));
     let declared = levels::DECLARED.keys().copied();

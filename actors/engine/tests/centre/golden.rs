@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use strowger_frozen::{hex, releases};
+use strowger_kit::frozen::{hex, releases};
 use strowger_kit::log_text;
 use strowger_model::command::Reply;
 use strowger_model::command::codec::{decode_command, decode_reply};

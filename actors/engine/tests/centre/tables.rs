@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use strowger_frozen::releases;
+use strowger_kit::frozen::releases;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_state::table::RowKey;
 use strowger_state::tables::{

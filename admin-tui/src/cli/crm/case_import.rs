@@ -4,7 +4,7 @@
 
 use serde_json::json;
 use strowger_api::{Case, CaseKind, CaseRequest, ImportCheck, ops};
-use strowger_table::{CellFormat, Field, Row, Schema, Table, crm};
+use strowger_formats::table::{CellFormat, Field, Row, Schema, Table, crm};
 
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};

@@ -11,8 +11,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
 use strowger_api::{CustomerImport, CustomerLine, CustomerReject, Kind};
-use strowger_table::crm::{self, CustomerColumns};
-use strowger_table::{CellFormat, Error, Row, Schema, Source, Table, cell};
+use strowger_formats::table::crm::{self, CustomerColumns};
+use strowger_formats::table::{CellFormat, Error, Row, Schema, Source, Table, cell};
 
 use super::customer::CUSTOMER;
 use crate::cli::Session;

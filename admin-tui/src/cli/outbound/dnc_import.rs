@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use strowger_api::ops::Request;
 use strowger_api::{CustomerReject, ImportCheck, OptOutRequest};
-use strowger_table::{Field, Locale, Row, Schema, Table, cell, crm, fold};
+use strowger_formats::table::{Field, Locale, Row, Schema, Table, cell, crm, fold};
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;

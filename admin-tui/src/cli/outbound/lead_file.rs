@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use strowger_api::{LeadRequest, LeadTreatment, TaskLine};
-use strowger_table::lead_status::{DncColumn, mentions_dnc, treatment_of};
-use strowger_table::{
+use strowger_formats::table::lead_status::{DncColumn, mentions_dnc, treatment_of};
+use strowger_formats::table::{
     CellFormat, Column, Error, Field, Locale, Options, Row, Schema, Source, Table, cell, crm, fold,
 };
 

@@ -8,8 +8,8 @@ use strowger_api::{
     Campaign, CustomerReject, ImportCheck, LeadListEdit, LeadTreatment, OptOutRequest, TaskLine,
     TaskPreview, TaskUpload, TasksImported, ops,
 };
-use strowger_table::lead_status::treatment_of;
-use strowger_table::{Row, cell, fold};
+use strowger_formats::table::lead_status::treatment_of;
+use strowger_formats::table::{Row, cell, fold};
 
 use super::lead_file::{LeadFile, StatusRules};
 use crate::cli::Session;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use strowger_api::ops::Request;
-use strowger_table::{Error, Row, Schema, Source, Table};
+use strowger_formats::table::{Error, Row, Schema, Source, Table};
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use strowger_api::{Action, ExtensionsImported, ops};
-use strowger_table::pbx;
+use strowger_formats::table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;

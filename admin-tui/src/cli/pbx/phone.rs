@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use serde_json::Value;
 use strowger_api::{PhoneRequest, ops};
-use strowger_table::pbx;
+use strowger_formats::table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;

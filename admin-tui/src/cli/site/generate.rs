@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use strowger_api::ops;
-use strowger_table::{Locale, Options};
+use strowger_formats::table::{Locale, Options};
 
 use self::carrier::Carrier;
 use self::countries::Country;

@@ -154,9 +154,9 @@ async fn play(
         Some(site) => site,
         None if resumed => DemoSite::load(&folder.site_file())?,
         None if options.no_traffic => DemoSite::sample()?,
-        None => {
-            DemoSite::sample_with_integrations(strowger_fax::Program::current().probe().is_ok())?
-        }
+        None => DemoSite::sample_with_integrations(
+            strowger_media::fax::Program::current().probe().is_ok(),
+        )?,
     };
     let sip = service_addresses(&site);
     if options.fresh {

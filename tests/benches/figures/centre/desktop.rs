@@ -65,8 +65,7 @@ impl Desktops {
     /// Opens the desktops of agents `a0`, `a1` and so on, spread over the nodes.
     pub fn open(nodes: &[Api], agents: u32) -> Self {
         for (file, code) in MIRRORED {
-            let source =
-                std::fs::read_to_string(repository().join("node/http/src/api/page").join(file));
+            let source = std::fs::read_to_string(repository().join("node/web").join(file));
             assert!(
                 source.is_ok_and(|source| source.contains(code)),
                 "{file} lacks `{code}`: update {}",

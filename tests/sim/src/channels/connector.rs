@@ -1,4 +1,4 @@
-//! The driver that the real connector actor runs. It follows the protocol of `node/channels`, without sockets: commit
+//! The driver that the real connector actor runs. It follows the protocol of `node/background/src/channels`, without sockets: commit
 //! before acknowledging, and claim, send, settle.
 
 use std::sync::Arc;

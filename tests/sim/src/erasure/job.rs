@@ -1,4 +1,4 @@
-//! The background jobs of `node/gdpr`: the leader searches the tables, and every node confirms its wipe.
+//! The background jobs of `node/background/src/gdpr`: the leader searches the tables, and every node confirms its wipe.
 //!
 //! A command covers only a few tables, so that faults and traffic interleave with the search as on a large site.
 

@@ -4,8 +4,8 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::unix::net::UnixDatagram;
 use std::time::{Duration, Instant};
 
-use strowger_fax::link::{self, MESSAGE_BYTES_MAX, Message as Link, T38};
-use strowger_fax::{Modem, Settings};
+use strowger_media::fax::link::{self, MESSAGE_BYTES_MAX, Message as Link, T38};
+use strowger_media::fax::{Modem, Settings};
 use strowger_tests::g711;
 use strowger_tests::phone::message::{
     Message, audio_of, description, fax_description, fax_of, response_to, uri_of,

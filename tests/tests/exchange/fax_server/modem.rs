@@ -3,8 +3,8 @@
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-use strowger_fax::link::{MESSAGE_BYTES_MAX, Message};
-use strowger_fax::{FaxError, Modem, Program, Settings};
+use strowger_media::fax::link::{MESSAGE_BYTES_MAX, Message};
+use strowger_media::fax::{FaxError, Modem, Program, Settings};
 use strowger_tests::programs;
 
 use super::pages;

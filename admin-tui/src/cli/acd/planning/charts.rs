@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use strowger_api::{CallVolume, Coverage, CoverageInterval, Forecast};
-use strowger_document::{Cell, Chart, Colour, Document, Mark, Section, Series};
+use strowger_formats::document::{Cell, Chart, Colour, Document, Mark, Section, Series};
 
 use crate::error::Failure;
 

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_api::{Forecast, ops};
+use strowger_formats::table::{Locale, Table};
 use strowger_planning::asterisk::CallLog;
 use strowger_planning::forecast::{self, Holidays, Request};
 use strowger_planning::limits::HORIZON_DAYS_MAX;
 use strowger_planning::series::{self, Series};
 use strowger_planning::{local_time, period};
-use strowger_table::{Locale, Table};
 
 use super::{charts, print_list, print_notes};
 use crate::cli::Session;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use strowger_table::pbx::{self, User};
-use strowger_table::{Error, Options, Table};
+use strowger_formats::table::pbx::{self, User};
+use strowger_formats::table::{Error, Options, Table};
 
 use crate::cli::pbx::atomic_import;
 use crate::cli::table;

@@ -1,0 +1,148 @@
+//! Untrusted, read-only SQL on the reporting database. `docs/internals/sql-sandbox.md` has the design.
+
+mod dialect;
+mod error;
+mod functions;
+pub mod limits;
+mod math;
+pub mod process;
+mod sandbox;
+mod text;
+mod viewer;
+mod views;
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use jiff::tz::TimeZone;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use strowger_model::time::TimeMs;
+
+pub use self::dialect::dialect_warnings;
+pub use self::error::QueryError;
+pub use self::sandbox::{execute, execute_on};
+pub use self::text::audit_text;
+pub(crate) use self::text::{columns_in, is_aggregate, tables_in};
+pub use self::viewer::{Masking, NameRanges, RowFilter, Viewer};
+pub use self::views::{columns, tables};
+use crate::tables::format_time;
+
+/// The parameters that a period sets.
+pub const PERIOD_PARAMETERS: [&str; 4] = [":from", ":to", ":first_day", ":last_day"];
+
+/// A query with everything that its process needs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Job {
+    /// The SQLite file; `None` only validates the statement.
+    pub path: Option<PathBuf>,
+    /// The statement.
+    pub sql: String,
+    /// Values by name, such as `:from`.
+    pub parameters: BTreeMap<String, String>,
+    /// The IANA time zone of `local_time()`.
+    pub timezone: String,
+    /// The rows and columns that it may read.
+    pub viewer: Viewer,
+    /// Its time limit.
+    pub timeout: Duration,
+}
+
+/// A whole result.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Rows {
+    /// Unique column names.
+    pub columns: Vec<String>,
+    /// The values.
+    pub rows: Vec<Vec<Value>>,
+    /// The columns that the statement reads, by table.
+    pub reads: BTreeMap<String, BTreeSet<String>>,
+    /// The statement has one of the [`PERIOD_PARAMETERS`].
+    pub uses_period: bool,
+    /// A backfill was pending in the snapshot that was read.
+    pub is_partial: bool,
+}
+
+impl Job {
+    /// An unrestricted query without parameters.
+    pub fn new(path: impl Into<PathBuf>, sql: impl Into<String>) -> Self {
+        Self {
+            path: Some(path.into()),
+            sql: sql.into(),
+            parameters: BTreeMap::new(),
+            timezone: "UTC".to_owned(),
+            viewer: Viewer::default(),
+            timeout: limits::TIMEOUT,
+        }
+    }
+
+    /// Sets the time zone, `:now` and the [`PERIOD_PARAMETERS`].
+    #[must_use]
+    pub fn with_period(
+        mut self,
+        (from, to): (TimeMs, TimeMs),
+        now: TimeMs,
+        zone: &TimeZone,
+    ) -> Self {
+        let day = |at: TimeMs| {
+            let instant = i64::try_from(at.0)
+                .ok()
+                .and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+            zone.to_datetime(instant.unwrap_or(jiff::Timestamp::MAX))
+                .date()
+                .to_string()
+        };
+        let values = [
+            format_time(from),
+            format_time(to),
+            day(from),
+            day(to.before(1)),
+        ];
+        self.parameters
+            .extend(PERIOD_PARAMETERS.map(str::to_owned).into_iter().zip(values));
+        self.parameters.insert(":now".to_owned(), format_time(now));
+        zone.iana_name()
+            .unwrap_or("UTC")
+            .clone_into(&mut self.timezone);
+        self
+    }
+}
+
+/// Checks a statement against the documented tables without running it, and returns its columns. Blocks.
+///
+/// # Errors
+/// [`QueryError`].
+pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
+    // Each site edit reads all saved reports again, which would cost a process each.
+    static VALID: Mutex<BTreeMap<String, Vec<String>>> = Mutex::new(BTreeMap::new());
+    if let Some(columns) = VALID.lock().get(sql) {
+        return Ok(columns.clone());
+    }
+    let job = Job {
+        path: None,
+        ..Job::new("", sql)
+    }
+    .with_period((TimeMs(0), TimeMs(1)), TimeMs(0), &TimeZone::UTC);
+    let columns = if is_standard(sql) {
+        execute(&job)?.columns
+    } else {
+        process::run(&job, &|| false)?.columns
+    };
+    let mut valid = VALID.lock();
+    if valid.len() >= limits::VALIDATED_MAX {
+        valid.clear();
+    }
+    valid.insert(job.sql, columns.clone());
+    Ok(columns)
+}
+
+/// True for the unchanged SQL of a standard report, which is safe to compile without a process.
+fn is_standard(sql: &str) -> bool {
+    let parts = include_str!("../../../../../docs/reports.toml").split(r#"""""#);
+    parts.skip(1).step_by(2).any(|own| own.trim_start() == sql)
+}

@@ -1,0 +1,121 @@
+//! Reads one client's [share](strowger_model::statistics::shares) of a queue's statistics.
+
+use serde::de::DeserializeOwned;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::tenure::Tenures;
+use strowger_model::statistics::counted::OutcomeCounters;
+use strowger_model::statistics::shares::QueueOwners;
+use strowger_model::statistics::tally::{StatsCounters, Subject, interval_key};
+use strowger_model::time::TimeMs;
+
+use crate::statistics::visibility::{HiddenStatistics, Visibility};
+
+/// A client's share of a queue that was moved or removed.
+#[derive(Clone, Debug)]
+pub struct ClientShare {
+    pub(crate) owners: QueueOwners,
+    /// `None` if the client never owned the queue.
+    pub(crate) number: Option<usize>,
+}
+
+impl ClientShare {
+    /// `None` unless the subject's queue was moved or removed.
+    pub fn for_subject(tenures: &Tenures, client: &ClientName, subject: &Subject) -> Option<Self> {
+        let owners = tenures.queue_owners.get(subject.counted_queue()?)?.clone();
+        let number = owners.share_of(&tenures.as_queue_owner(Some(client)));
+        Some(Self { owners, number })
+    }
+
+    /// True if the client has ever owned the queue.
+    pub fn has_history(&self) -> bool {
+        self.number.is_some()
+    }
+
+    pub(crate) fn is_current(&self) -> bool {
+        self.number == Some(self.owners.current_share())
+    }
+
+    /// The client's part of a subject's `total`. `read` returns the matching counters of a stored share.
+    pub(crate) fn part_of<T: Counters>(
+        &self,
+        subject: &Subject,
+        mut total: T,
+        read: impl Fn(&Subject) -> Option<T>,
+    ) -> Option<T> {
+        let stored = |share| read(&subject.share_subject(share));
+        match self.number? {
+            0 => {
+                for other in self.owners.stored_shares().filter_map(stored) {
+                    total.deduct(&other);
+                }
+                (total != T::default()).then_some(total)
+            }
+            own => stored(own),
+        }
+    }
+
+    /// The client's part of a 15-minute interval.
+    pub(crate) fn part_of_interval<T: Counters>(
+        &self,
+        rows: &dyn RowsRead,
+        (tenant, subject): (&TenantId, &Subject),
+        quarter: TimeMs,
+        total: T,
+    ) -> Option<T> {
+        self.part_of(subject, total, |share| {
+            decode_row(&rows.get(T::TABLE, &interval_key(tenant, share, quarter))?)
+        })
+    }
+}
+
+/// Narrows a reader's queue statistics to one client's shares.
+pub struct ClientFilter<'a> {
+    /// The reader, whose restrictions take precedence.
+    pub reader: &'a dyn Visibility,
+    /// The owners of the queues.
+    pub tenures: &'a Tenures,
+    /// The client; `None` filters nothing.
+    pub client: Option<ClientName>,
+}
+
+impl Visibility for ClientFilter<'_> {
+    fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.reader.hidden_statistics(subject)
+    }
+
+    fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
+        let selected = || ClientShare::for_subject(self.tenures, self.client.as_ref()?, subject);
+        self.reader.client_share(subject).or_else(selected)
+    }
+
+    fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.reader.hidden_in_share(subject)
+    }
+}
+
+/// A row of interval statistics.
+pub(crate) trait Counters: DeserializeOwned + Default + PartialEq {
+    const TABLE: Table;
+
+    fn deduct(&mut self, other: &Self);
+}
+
+impl Counters for StatsCounters {
+    const TABLE: Table = Table::Interval;
+
+    fn deduct(&mut self, other: &Self) {
+        self.subtract(other);
+    }
+}
+
+impl Counters for OutcomeCounters {
+    const TABLE: Table = Table::IntervalOutcome;
+
+    fn deduct(&mut self, other: &Self) {
+        for (name, calls) in &other.calls {
+            self.adjust(name, 0_i64.saturating_sub_unsigned(*calls));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The part of a name's statistics that belongs to its other holders, and is hidden from a scoped reader.
+
+use std::ops::Range;
+
+use strowger_model::ports::RowsRead;
+use strowger_model::quality::Contact;
+use strowger_model::quality::score::ScoreRow;
+use strowger_model::quality::store::read_review;
+use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject};
+use strowger_model::time::TimeMs;
+
+use crate::statistics::shares::ClientShare;
+
+/// What a reader may not see of one subject.
+#[derive(Clone, Debug, Default)]
+pub struct HiddenStatistics {
+    /// The other holders' periods.
+    pub periods: Vec<Range<TimeMs>>,
+    /// The ids of their calls and conversations.
+    pub ids: Vec<Range<u64>>,
+    /// What was counted in them.
+    pub counted: StatsCounters,
+    /// The cumulative statistics after the last of them.
+    pub baseline: StatsCounters,
+}
+
+impl HiddenStatistics {
+    /// True if a hidden period overlaps the 15-minute interval that starts at `quarter`.
+    pub fn hides_quarter(&self, quarter: TimeMs) -> bool {
+        let end = quarter.plus(QUARTER_MS);
+        self.periods
+            .iter()
+            .any(|period| period.start < end && quarter < period.end)
+    }
+
+    /// True if a score is for another holder's work.
+    pub fn hides_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
+        let id = scored_contact(rows, score);
+        self.ids.iter().any(|ids| ids.contains(&id))
+    }
+
+    /// True if a hidden period ends after `at`.
+    pub fn reaches_past(&self, at: TimeMs) -> bool {
+        self.periods.iter().any(|period| at < period.end)
+    }
+}
+
+/// A reader of statistics.
+pub trait Visibility {
+    /// What is hidden of a subject; `None` if nothing is.
+    fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;
+
+    /// The share to which a moved or removed queue is limited; `None` for all of it.
+    fn client_share(&self, _subject: &Subject) -> Option<ClientShare> {
+        None
+    }
+
+    /// What remains hidden once [`Self::client_share`] is applied. A client sees all of its own share.
+    fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.hidden_statistics(subject)
+            .filter(|_| self.client_share(subject).is_none())
+    }
+}
+
+/// A reader who sees every holder's statistics.
+pub struct Unrestricted;
+
+impl Visibility for Unrestricted {
+    fn hidden_statistics(&self, _: &Subject) -> Option<HiddenStatistics> {
+        None
+    }
+}
+
+/// The id that decides whose work a score is for: its contact's or, if that is unknown, the review's.
+pub fn scored_contact(rows: &dyn RowsRead, score: &ScoreRow) -> u64 {
+    let contact = score
+        .contact
+        .or_else(|| Some(read_review(rows, score.review)?.work.contact));
+    contact.map_or(score.review.0, Contact::number)
+}

@@ -1,0 +1,61 @@
+//! Opens input tables, and words their errors and warnings.
+
+use std::path::Path;
+
+use strowger_formats::table::cell::excerpt;
+use strowger_formats::table::date::DateOrder;
+use strowger_formats::table::{Error, Locale, Options, Table};
+use strowger_model::site::Site;
+use strowger_platform::fault::{OperatorError, code};
+
+use crate::{RehearseOptions, limits};
+
+/// The reader options that apply to every table.
+pub fn table_options(options: &RehearseOptions, site: &Site) -> Options {
+    Options {
+        locale: Locale {
+            country: site.numbering.country.clone(),
+            timezone: site.timezone.clone(),
+        },
+        encoding: options.encoding.clone(),
+        date_order: options.date_order.as_deref().map(|order| match order {
+            "dmy" => DateOrder::DayFirst,
+            "mdy" => DateOrder::MonthFirst,
+            _ => DateOrder::YearFirst,
+        }),
+        decimal_mark: options
+            .decimal
+            .as_deref()
+            .map(|mark| if mark == "comma" { ',' } else { '.' }),
+        ..Options::default()
+    }
+}
+
+pub fn input_error(file: &Path, error: Error) -> OperatorError {
+    let place = error.location(file.display());
+    OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
+}
+
+/// What was assumed or ignored in a shift plan or in agent states.
+pub fn table_notes(table: &Table) -> Vec<String> {
+    let (mut notes, ignored) = (table.notes.clone(), table.ignored());
+    if !ignored.is_empty() {
+        notes.push(format!("ignored columns: {}", list(ignored)));
+    }
+    notes
+}
+
+/// The first few names, and the number of the others.
+pub fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names
+        .by_ref()
+        .take(limits::NAMES_SHOWN)
+        .map(excerpt)
+        .collect();
+    match names.count() {
+        _ if shown.is_empty() => "none".to_owned(),
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}

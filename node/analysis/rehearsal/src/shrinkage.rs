@@ -1,0 +1,134 @@
+//! Shrinkage: the share of planned working time in which agents take no calls.
+//!
+//! It is measured by its effect. Counting pauses would miss slow answers, long wrap-up and unlogged absence.
+
+use std::collections::BTreeSet;
+
+use strowger_formats::table::Error;
+use strowger_platform::fault::OperatorError;
+
+use crate::input::input_error;
+use crate::recorded::RecordedCalls;
+use crate::report::{formula, service_level};
+use crate::scenario::Rehearsal;
+use crate::{RehearseOptions, play};
+
+const PERCENT_MAX: u32 = 90;
+/// A short history is played several times per step, up to about this many calls.
+const CALIBRATION_CALLS: usize = 6_000;
+/// A fit that misses the recorded service level by more gets a warning.
+const TOLERANCE: f64 = 0.03;
+
+/// Reads `30%`, `30` or `0.3`, as `strowger staffing` does.
+pub fn parse(text: &str) -> Result<f64, String> {
+    let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
+    number
+        .map(|number| {
+            if text.ends_with('%') || number >= 1.0 {
+                number / 100.0
+            } else {
+                number
+            }
+        })
+        .filter(|share| (0.0..=f64::from(PERCENT_MAX) / 100.0).contains(share))
+        .ok_or_else(|| format!("use a percentage up to {PERCENT_MAX}, such as 20%"))
+}
+
+/// With `--shrinkage-from`, finds the whole percentage at which those calls get their recorded service level.
+pub fn calibrate(rehearsal: &mut Rehearsal<'_>) -> Result<(), OperatorError> {
+    let given = rehearsal.options;
+    let Some(file) = &given.shrinkage_from else {
+        return Ok(());
+    };
+    let options = RehearseOptions {
+        calls: file.clone(),
+        date: None,
+        compare: Vec::new(),
+        fail: Vec::new(),
+        chaos: false,
+        ..given.clone()
+    };
+    let mut past = Rehearsal::read(&options)?;
+    let recorded = recorded_level(&past).map_err(|error| input_error(file, error))?;
+    let runs = (CALIBRATION_CALLS / past.traffic.calls).clamp(1, 10);
+    let (mut range, mut best) = (0..PERCENT_MAX + 1, (f64::INFINITY, 0.0));
+    while !range.is_empty() {
+        let percent = (range.start + range.end - 1) / 2;
+        past.shrinkage = f64::from(percent) / 100.0;
+        // Without shrinkage, only the first run is a replay.
+        past.runs = if percent == 0 { 1 } else { runs };
+        let levels: f64 = play(&past)?
+            .iter()
+            .filter_map(|run| service_level(&run.total, formula(&past.scenarios[0])))
+            .sum();
+        let excess = levels / past.runs as f64 - recorded;
+        if (excess.abs(), past.shrinkage) < best {
+            best = (excess.abs(), past.shrinkage);
+        }
+        range = if excess > 0.0 {
+            percent + 1..range.end
+        } else {
+            range.start..percent
+        };
+    }
+    rehearsal.shrinkage = best.1;
+    past.warnings
+        .retain(|warning| !rehearsal.warnings.contains(warning));
+    rehearsal.warnings.append(&mut past.warnings);
+    if best.0 > TOLERANCE {
+        rehearsal.warnings.push(format!(
+            "{}: the best shrinkage misses the recorded service level by {:.0} points; check the shifts and wrap-up times",
+            file.display(),
+            best.0 * 100.0
+        ));
+    }
+    Ok(())
+}
+
+fn recorded_level(past: &Rehearsal<'_>) -> Result<f64, Error> {
+    let (scenario, day) = (&past.scenarios[0], |at: u64| past.clock.local(at).date());
+    let staffed: BTreeSet<_> = scenario
+        .centre
+        .work
+        .iter()
+        .flat_map(|(_, from, to)| (*from..*to).step_by(3_600_000).chain([*to - 1]))
+        .map(day)
+        .collect();
+    let mut answered = past
+        .traffic
+        .list
+        .records
+        .iter()
+        .filter(|record| record.talk_ms.is_some() && record.wait_ms.is_some());
+    if let Some(record) = answered.find(|record| !staffed.contains(&day(record.at))) {
+        let what = format!(
+            "calls were answered on {}, which has no shift",
+            day(record.at)
+        );
+        return Err(Error::new(
+            what,
+            "add that day to --shifts, or remove its calls",
+        ));
+    }
+    service_level(&RecordedCalls::count(past).total, formula(scenario)).ok_or_else(|| {
+        Error::new(
+            "no recorded waits to measure shrinkage on",
+            "use a CDR export or a queue_log",
+        )
+    })
+}
+
+/// Says which shrinkage is applied.
+pub fn assumption(rehearsal: &Rehearsal<'_>) -> String {
+    let percent = (rehearsal.shrinkage * 1e3).round() / 10.0;
+    match &rehearsal.options.shrinkage_from {
+        _ if rehearsal.scenarios.iter().all(|one| one.centre.is_recorded) => {
+            "Shrinkage: none is applied to recorded agent states.".to_owned()
+        }
+        Some(file) => format!("Shrinkage: {percent} %, measured on {}.", file.display()),
+        None if rehearsal.has_shrinkage() => format!("Shrinkage: {percent} %."),
+        None => {
+            "Shrinkage: none, which is optimistic; see --shrinkage and --shrinkage-from.".to_owned()
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! The messages of a folder that are still to be downloaded, their retries, and when to reconcile with the server.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use strowger_platform::failure::Backoff;
+use tokio::time::Instant;
+
+use super::cursor::Cursor;
+use super::imap::{ListedMessage, Listing};
+use super::truncation::ShortDownload;
+use crate::channels::limits;
+
+const DOWNLOAD_BACKOFF: Backoff = Backoff::from_secs(1, 60);
+/// Counted from the latest gap. Most omissions last only seconds.
+const RECONCILE_BACKOFF: Backoff = Backoff::from_secs(2, 300);
+
+/// A message that the server has listed.
+#[derive(Default)]
+pub(super) struct Pending {
+    pub listed: Option<ListedMessage>,
+    pub failures: u32,
+    pub error: String,
+    pub short: ShortDownload,
+    retry_at: Option<Instant>,
+}
+
+/// Only the cursor is replicated. Another node rebuilds the rest from its first listing.
+pub(super) struct Backlog {
+    pub cursor: Cursor,
+    pub pending: BTreeMap<u32, Pending>,
+    reconcile_at: Instant,
+    reconciliations: u32,
+    /// The gaps up to this UID existed at this time.
+    horizon: (u32, Instant),
+    /// A truncated listing has said nothing about the UIDs above this.
+    listed_to: u32,
+}
+
+impl Backlog {
+    pub fn new(cursor: Cursor) -> Self {
+        let now = Instant::now();
+        Self {
+            horizon: (cursor.last, now),
+            cursor,
+            pending: BTreeMap::new(),
+            reconcile_at: now,
+            reconciliations: 0,
+            listed_to: u32::MAX,
+        }
+    }
+
+    /// Where the next listing starts: at the first gap if a reconciliation is due.
+    pub fn list_from(&self) -> u32 {
+        let is_due = self.reconcile_at <= Instant::now() || self.listed_to < self.cursor.last;
+        let gap = self.cursor.gaps.first().filter(|_| is_due);
+        gap.map_or(self.cursor.last.saturating_add(1), |gap| *gap.start())
+    }
+
+    /// Takes over a listing that started at UID `first`.
+    pub fn update(&mut self, first: u32, listing: Listing) {
+        let cut = listing
+            .messages
+            .keys()
+            .next_back()
+            .filter(|_| listing.is_truncated);
+        self.listed_to = cut.copied().unwrap_or(u32::MAX);
+        self.pending
+            .retain(|uid, _| *uid < first || listing.messages.contains_key(uid));
+        for (uid, listed) in listing.messages {
+            self.pending.entry(uid).or_default().listed = listed;
+        }
+        if first <= self.cursor.last {
+            self.schedule_reconciliation(self.reconciliations.saturating_add(1));
+            if self.horizon.1.elapsed() >= limits::GAP_LIFETIME {
+                while self.forget_empty_gap(self.horizon.0) {}
+                self.horizon = (self.cursor.last, Instant::now());
+            }
+        }
+        let mut ahead = self.pending.range(self.cursor.last.saturating_add(1)..);
+        if ahead.next().is_none() && !listing.is_truncated && listing.highest > 0 {
+            self.cursor.last = self.cursor.last.max(self.cursor.baseline);
+        }
+    }
+
+    /// The UIDs to download now. Those that keep failing come last, since they may break the connection.
+    pub fn due(&self) -> Vec<u32> {
+        let now = Some(Instant::now());
+        let mut due: Vec<_> = self
+            .pending
+            .iter()
+            .filter(|(_, one)| one.retry_at <= now)
+            .collect();
+        due.sort_by_key(|(_, one)| {
+            one.retry_at
+                .filter(|_| one.failures >= limits::FAILURES_BEFORE_ALARM)
+        });
+        due.into_iter().map(|(uid, _)| *uid).collect()
+    }
+
+    /// The time until the next retry or reconciliation.
+    pub fn next_in(&self) -> Duration {
+        let retries = self.pending.values().filter_map(|one| one.retry_at);
+        let reconciliation = self.cursor.gaps.first().map(|_| self.reconcile_at);
+        let next = retries.chain(reconciliation).min();
+        next.map_or(Duration::MAX, |at| at.duration_since(Instant::now()))
+    }
+
+    pub fn complete(&mut self, uid: u32) {
+        let gaps = self.cursor.gaps.len();
+        self.cursor.complete(uid);
+        self.pending.remove(&uid);
+        if self.cursor.gaps.len() > gaps {
+            self.schedule_reconciliation(0);
+        }
+    }
+
+    /// Remembers a failed download. True if it is the message's first failure.
+    pub fn fail(&mut self, uid: u32, error: &str, spent: Duration) -> bool {
+        let is_new = uid > self.cursor.last;
+        self.cursor.remember(uid);
+        let pending = self.pending.entry(uid).or_default();
+        // A download that hangs may take a fifth of the connector's time at most.
+        let delay = DOWNLOAD_BACKOFF.delay(pending.failures).max(spent * 4);
+        pending.retry_at = Some(Instant::now() + delay);
+        pending.failures = pending.failures.saturating_add(1);
+        error.clone_into(&mut pending.error);
+        if is_new {
+            self.schedule_reconciliation(0);
+        }
+        is_new
+    }
+
+    /// Keeps the gaps within their limit. If each holds a message, returns the one to give up.
+    pub fn make_room(&mut self) -> Option<u32> {
+        while self.cursor.gaps.len() > limits::CURSOR_GAPS {
+            if !self.forget_empty_gap(u32::MAX) {
+                let oldest = *self.pending.keys().next()?;
+                // Nothing was listed below it, and giving it up must not split its gap.
+                let gap = self.cursor.gaps.first_mut()?;
+                *gap = oldest..=*gap.end();
+                return Some(oldest);
+            }
+        }
+        None
+    }
+
+    /// The cursor to commit, with the message `completed`.
+    pub fn encode(&self, completed: Option<u32>, level: u32) -> String {
+        let mut cursor = self.cursor.clone();
+        if let Some(uid) = completed {
+            cursor.complete(uid);
+        }
+        // Nodes of earlier levels cannot parse gaps, so their cursor stops before the first pending message.
+        if level < 3 {
+            let first = self.pending.keys().find(|uid| Some(**uid) != completed);
+            cursor.last = first.map_or(cursor.last, |uid| cursor.last.min(uid.saturating_sub(1)));
+            cursor.gaps.clear();
+        }
+        cursor.encode()
+    }
+
+    fn schedule_reconciliation(&mut self, earlier: u32) {
+        self.reconciliations = earlier;
+        self.reconcile_at = Instant::now() + RECONCILE_BACKOFF.delay(earlier);
+    }
+
+    /// Forgets the oldest gap up to a UID in which the server lists nothing; false if there is none.
+    fn forget_empty_gap(&mut self, up_to: u32) -> bool {
+        let empty = self.cursor.gaps.iter().position(|gap| {
+            *gap.end() <= up_to.min(self.listed_to)
+                && self.pending.range(gap.clone()).next().is_none()
+        });
+        empty.map(|index| self.cursor.gaps.remove(index)).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn backlog() -> Backlog {
+        Backlog::new(Cursor::parse("f/1 0 0").expect("valid"))
+    }
+
+    #[test]
+    fn an_earlier_level_gets_a_cursor_before_the_failed_message() {
+        let mut backlog = backlog();
+        backlog.complete(1);
+        backlog.fail(2, "NO", Duration::ZERO);
+        assert_eq!(backlog.encode(Some(3), 2), "f/1 0 1");
+        assert_eq!(backlog.encode(Some(3), 3), "f/1 0 3 0 2:2");
+    }
+
+    #[test]
+    fn expunged_uids_make_room_before_failed_messages() {
+        let mut backlog = backlog();
+        backlog.fail(1, "NO", Duration::ZERO);
+        for uid in (2..=200).step_by(2) {
+            backlog.complete(uid);
+            assert_eq!(backlog.make_room(), None);
+        }
+        for uid in (201..999).step_by(2).take(limits::CURSOR_GAPS) {
+            backlog.fail(uid, "NO", Duration::ZERO);
+            backlog.complete(uid + 1);
+        }
+        assert_eq!(backlog.make_room(), Some(1));
+    }
+}

@@ -1,0 +1,366 @@
+//! Commits a downloaded e-mail: as a message, bounce, spam or history, or set aside. Errors are temporary, and leave
+//! the cursor.
+
+use std::sync::Arc;
+
+use strowger_model::conversation::{
+    Attachment, ConversationAction, InboundMessage, InboundRouting, MailEnvelope, MessageContent,
+    MessageId, MessageSender, read,
+};
+use strowger_model::limits::{ATTACHMENT_BYTES, OPEN_CONVERSATIONS};
+use strowger_model::time::TimeMs;
+use strowger_platform::fault::code;
+use strowger_service::conversation;
+use strowger_service::error::ApiError;
+
+use super::automatic::Origin;
+use super::cursor::Position;
+use super::imap::{Imap, ListedMessage, Refusable};
+use super::parse::{self, Email};
+use super::replay::{self, ReplayStatus};
+use super::rules::{self, Verdict};
+use super::{address, mime, thread, unsubscribe};
+use crate::channels::attachment::File;
+use crate::channels::connector::{Session, blocking, reason};
+use crate::channels::{inbound, limits};
+
+const RFC822: &str = "message/rfc822";
+
+pub(super) struct Download {
+    pub listed: ListedMessage,
+    pub raw: Vec<u8>,
+    /// Set if it looks truncated.
+    note: Option<String>,
+}
+
+/// Why a message is imported.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    New,
+    /// The cursor has passed it, and may have left it on the server for lack of room.
+    Overflow,
+    /// It was waiting when the mailbox was connected, since this time, and gets no auto-reply.
+    Backlog(TimeMs),
+    /// It is stored closed, with this date.
+    History(TimeMs),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Stored,
+    /// Stored in part, so it stays unread.
+    Incomplete,
+    Duplicate,
+    /// Set aside, unless it is history.
+    Unreadable,
+    Skipped,
+    TooOld,
+    /// The account is at its limit of open conversations.
+    Full,
+}
+
+impl Download {
+    /// `check` compares the content with its listed size, and gives the note.
+    pub async fn fetch(
+        imap: &mut Imap,
+        uid: u32,
+        listed: Option<ListedMessage>,
+        check: impl FnOnce(&[u8], u32) -> Result<Option<String>, String>,
+    ) -> Refusable<Self> {
+        let listed = match listed {
+            Some(listed) => Ok(listed),
+            None => imap.metadata(uid).await?,
+        };
+        Ok(match listed {
+            Ok(listed) => imap.download(uid, listed.size).await?.and_then(|raw| {
+                let note = check(&raw, listed.size)?;
+                Ok(Self { listed, raw, note })
+            }),
+            Err(refusal) => Err(refusal),
+        })
+    }
+
+    fn is_oversized(&self) -> bool {
+        self.listed.size > limits::EMAIL_BYTES
+    }
+}
+
+/// Commits a message with its cursor.
+pub(super) async fn import(
+    session: &Session,
+    download: Download,
+    position: &Position,
+    purpose: Purpose,
+    novelty: ReplayStatus,
+) -> Result<Outcome, String> {
+    let download = Arc::new(download);
+    let (shared, own_rules) = (Arc::clone(&download), session.spec.email.rules.clone());
+    let parsed = blocking(move || {
+        let verdict = rules::evaluate(&own_rules, &mime::split(&shared.raw)?.0);
+        Ok((parse::parse(&shared.raw)?, verdict))
+    });
+    let why = match parsed.await {
+        Ok((mut email, verdict)) => {
+            let is_report = email.report.is_some();
+            classify(session, &mut email, verdict, position, purpose);
+            match Box::pin(commit(session, email, &download, purpose, novelty)).await {
+                // The overflow skips bounces, so that none is recorded twice.
+                Ok(Outcome::Full) if is_report => "too many open conversations".to_owned(),
+                Err(refused) if refused.0.code == code::MESSAGE_LIMIT => reason(refused),
+                other => return other.map_err(reason),
+            }
+        }
+        Err(why) => why,
+    };
+    if matches!(purpose, Purpose::History(_)) {
+        tracing::warn!(account = %session.id, uid = position.uid, why, "left an e-mail out of the history");
+    } else {
+        set_aside(
+            session,
+            download.raw.clone(),
+            position,
+            format!("{why} (UID {})", position.uid),
+        )
+        .await?;
+    }
+    Ok(Outcome::Unreadable)
+}
+
+pub(super) fn open_conversations(session: &Session) -> usize {
+    session
+        .context
+        .state
+        .read()
+        .open_conversations(&session.tenant, &session.id)
+}
+
+/// Decides a message's conversation, queue and routing.
+fn classify(
+    session: &Session,
+    email: &mut Email,
+    verdict: Verdict,
+    position: &Position,
+    purpose: Purpose,
+) {
+    let message = &mut email.message;
+    message.account = session.id.clone();
+    message.cursor = Some(position.cursor.clone());
+    message.dedup.get_or_insert_with(|| position.id.clone());
+    message.conversation = thread::find_conversation(session, message);
+    address::match_spelling(session, message);
+    if !session.context.has_level(3) {
+        *message.content.envelope = MailEnvelope::default();
+    }
+    (message.queue, message.priority) = (verdict.queue, verdict.priority.unwrap_or(0));
+    if let Purpose::Backlog(at) = purpose {
+        message.content.notices.extend(arrival_notice(session, at));
+    }
+    // A flagged reply to our own mail is a false positive.
+    let is_spam = verdict
+        .spam
+        .unwrap_or(verdict.is_flagged && message.conversation.is_none());
+    if is_spam && session.context.has_level(3) {
+        message.routing = InboundRouting::Spam;
+    } else if let Purpose::History(at) = purpose {
+        // Erasure finds a conversation by its party, so our own mail is filed under its recipient.
+        let recipient = email.recipient.take().filter(|_| is_own(session, message));
+        message.routing = InboundRouting::History {
+            at,
+            is_sent: recipient.is_some(),
+        };
+        if let Some(recipient) = recipient {
+            message.from = recipient;
+        }
+    } else if email.origin == Origin::AutoReply {
+        message.routing = InboundRouting::Store;
+    }
+}
+
+fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
+    let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?)
+        .ok()?
+        .to_zoned(session.context.zone());
+    let date = at.strftime("%Y-%m-%d %H:%M");
+    Some(format!(
+        "This e-mail arrived on {date}, before the mailbox was connected."
+    ))
+}
+
+fn is_own(session: &Session, message: &InboundMessage) -> bool {
+    message
+        .from
+        .address
+        .eq_ignore_ascii_case(&session.spec.email.address)
+}
+
+async fn commit(
+    session: &Session,
+    email: Email,
+    download: &Download,
+    purpose: Purpose,
+    novelty: ReplayStatus,
+) -> Result<Outcome, ApiError> {
+    let (context, mut message) = (&session.context, email.message);
+    let is_history = matches!(purpose, Purpose::History(_));
+    if let Some(report) = email.report {
+        // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
+        if is_history || purpose == Purpose::Overflow {
+            return Ok(Outcome::Skipped);
+        }
+        if report.record(session).await? {
+            conversation::set_cursor(context, &session.id, message.cursor.unwrap_or_default())
+                .await?;
+            return Ok(Outcome::Stored);
+        }
+    }
+    if is_history && message.routing == InboundRouting::Spam {
+        return Ok(Outcome::Skipped);
+    }
+    let party = (&session.tenant, &session.id, message.from.address.as_str());
+    if message
+        .dedup
+        .as_ref()
+        .is_some_and(|id| read::is_received(&*context.cluster.rows(), party, id))
+    {
+        return Ok(Outcome::Duplicate);
+    }
+    if !is_history {
+        unsubscribe::handle_mailto(session, &mut message, !email.files.is_empty()).await?;
+    }
+    let is_queued = message.routing == InboundRouting::Queue;
+    let is_full = || is_queued && open_conversations(session) >= OPEN_CONVERSATIONS;
+    // A reply may join an open conversation, which only the state machine can tell.
+    if is_full() && message.conversation.is_none() && message.thread.len() <= 1 {
+        return Ok(Outcome::Full);
+    }
+    let may_acknowledge = is_queued
+        && email.origin == Origin::Person
+        && novelty == ReplayStatus::New
+        && !matches!(purpose, Purpose::Backlog(_))
+        && !is_own(session, &message)
+        && !is_recent_sender(session, &message);
+    let is_atomic = context.has_level(3);
+    message.acknowledge = may_acknowledge && is_atomic;
+    upload(session, &mut message, email.files, download).await?;
+    match conversation::receive(context, message).await {
+        Ok(reply) if novelty == ReplayStatus::Read && !reply.duplicate => {
+            replay::warn_agent(session, reply.message).await
+        }
+        Ok(reply) if may_acknowledge && !is_atomic => auto_reply(session, reply.message).await,
+        Ok(_) => {}
+        Err(_) if is_full() => return Ok(Outcome::Full),
+        Err(refused) => return Err(refused),
+    }
+    Ok(match download.note.is_some() || download.is_oversized() {
+        true => Outcome::Incomplete,
+        false => Outcome::Stored,
+    })
+}
+
+/// Stores the attachments and the original.
+async fn upload(
+    session: &Session,
+    message: &mut InboundMessage,
+    mut files: Vec<File>,
+    download: &Download,
+) -> Result<(), ApiError> {
+    let (context, content) = (&session.context, &mut message.content);
+    content.notices.extend(download.note.clone());
+    if download.is_oversized() {
+        files.clear();
+        let mib = limits::EMAIL_BYTES >> 20;
+        content.notices.push(format!("This e-mail exceeds {mib} MiB, so its attachments were left out. It remains in the mailbox."));
+    }
+    if !context.has_level(3) {
+        for notice in std::mem::take(&mut content.notices) {
+            content.text += &format!("\n\n[{notice}]");
+        }
+        // Without the overflow, a refused message is retried at once, and would pile up uploads.
+        inbound::check(context, message, &files)?;
+    } else if download.raw.len() > ATTACHMENT_BYTES {
+        content
+            .notices
+            .push("The original is too large to keep. It remains in the mailbox.".to_owned());
+    } else if !download.is_oversized() {
+        let raw = download.raw.clone().into();
+        content.original =
+            Some(conversation::upload(context, None, Attachment::ORIGINAL, RFC822, raw).await?);
+    }
+    inbound::attach(context, &mut message.content, files).await
+}
+
+/// Lists a message as a problem, with whatever its header reveals.
+pub(super) async fn set_aside(
+    session: &Session,
+    raw: Vec<u8>,
+    position: &Position,
+    why: String,
+) -> Result<(), String> {
+    let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
+    let (mut from, subject) = blocking(move || parse::summary(&header))
+        .await
+        .unwrap_or_default();
+    if from.address.is_empty() {
+        parse::UNKNOWN_SENDER.clone_into(&mut from.address);
+    }
+    let mut message = InboundMessage {
+        account: session.id.clone(),
+        from,
+        subject,
+        content: MessageContent::text(
+            "[This e-mail could not be imported. The original remains in the mailbox.]",
+        ),
+        dedup: Some(position.id.clone()),
+        cursor: Some(position.cursor.clone()),
+        routing: InboundRouting::SetAside(mime::label(&why)),
+        ..InboundMessage::default()
+    };
+    if (1..=ATTACHMENT_BYTES).contains(&raw.len()) {
+        let original = File::new(Attachment::ORIGINAL, RFC822, raw);
+        inbound::attach(&session.context, &mut message.content, vec![original])
+            .await
+            .map_err(reason)?;
+    }
+    conversation::receive(&session.context, message)
+        .await
+        .map(drop)
+        .map_err(reason)
+}
+
+/// Not acknowledging such a sender ends loops with unmarked responders.
+fn is_recent_sender(session: &Session, message: &InboundMessage) -> bool {
+    let (rows, now) = (session.context.cluster.rows(), session.context.now().0);
+    let previous = read::latest(&*rows, &session.tenant, &session.id, &message.from.address);
+    previous
+        .is_some_and(|row| now.saturating_sub(row.updated_at.0) < limits::AUTO_REPLY_INTERVAL_MS)
+}
+
+/// Acknowledges a new conversation in a second commit, below feature level 3.
+async fn auto_reply(session: &Session, received: MessageId) {
+    let is_open = session
+        .context
+        .state
+        .read()
+        .conversations
+        .contains_key(&received.conversation);
+    let Some(text) = session
+        .spec
+        .email
+        .auto_reply
+        .as_ref()
+        .filter(|_| received.seq == 1 && is_open)
+    else {
+        return;
+    };
+    let dedup = Some(format!("auto-reply {received}"));
+    let action = ConversationAction::Send {
+        sender: MessageSender::Automatic,
+        content: MessageContent::text(text),
+        dedup,
+    };
+    if let Err(refused) =
+        conversation::act(&session.context, received.conversation, None, action).await
+    {
+        tracing::warn!(%received, error = refused.0.what, "cannot queue an auto-reply");
+    }
+}

@@ -1,0 +1,87 @@
+//! Recognises downloads that the server has cut short. `RFC822.SIZE` alone cannot, because Exchange only estimates it.
+
+use tokio::time::Instant;
+
+use crate::channels::limits;
+
+/// Consecutive exact sizes after which a server's sizes are trusted.
+const EXACT_STREAK: u32 = 3;
+
+/// Compares the downloads of a folder with their listed sizes.
+#[derive(Default)]
+pub(super) struct SizeCheck {
+    exact: u32,
+}
+
+/// The length of a truncated download, and since when it has been the same.
+pub(super) type ShortDownload = Option<(usize, Instant)>;
+
+impl SizeCheck {
+    /// Fails if the download must be repeated. One that stays short is accepted in the end, with a note for the agent.
+    pub fn check(
+        &mut self,
+        raw: &[u8],
+        size: u32,
+        earlier: &mut ShortDownload,
+    ) -> Result<Option<String>, String> {
+        if size > limits::EMAIL_BYTES {
+            // Only its beginning was requested.
+            return Ok(None);
+        }
+        let (length, size) = (raw.len(), size as usize);
+        // The margin allows for line endings.
+        let is_far_short = length < size - size / 10;
+        let is_cut = is_far_short && (self.exact >= EXACT_STREAK || !has_body(raw))
+            || length + "\r\n".len() < size && !raw.ends_with(b"\n");
+        let error = is_cut.then(|| format!("the server sent only {length} of {size} bytes"));
+        if let Some(error) = &error {
+            earlier.take_if(|(known, _)| *known != length);
+            let (_, since) = earlier.get_or_insert((length, Instant::now()));
+            if since.elapsed() < limits::TRUNCATION_TIMEOUT {
+                return Err(error.clone());
+            }
+        }
+        self.exact = if length == size {
+            self.exact.saturating_add(1)
+        } else {
+            0
+        };
+        Ok(error.map(|error| format!("This e-mail may be incomplete: {error}. The original remains unread in the mailbox.")))
+    }
+}
+
+fn has_body(raw: &[u8]) -> bool {
+    raw.trim_ascii()
+        .split(|byte| *byte == b'\n')
+        .any(|line| matches!(line, [] | [b'\r']))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MAIL: &[u8] = b"To: a\r\n\r\none\r\ntwo\r\n";
+
+    #[test]
+    fn estimates_are_not_truncations() {
+        let mut sizes = SizeCheck::default();
+        for size in [900, 10, 19, 19, 19] {
+            assert!(sizes.check(&MAIL[..11], 19, &mut None).is_err());
+            assert_eq!(sizes.check(MAIL, size, &mut None), Ok(None));
+        }
+        assert!(sizes.check(&MAIL[..14], 19, &mut None).is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stable_short_download_is_accepted_with_a_note() {
+        let (mut sizes, mut earlier) = (SizeCheck::default(), None);
+        for length in [7, 9] {
+            assert!(sizes.check(&MAIL[..length], 19, &mut earlier).is_err());
+            tokio::time::advance(limits::TRUNCATION_TIMEOUT).await;
+        }
+        assert!(matches!(
+            sizes.check(&MAIL[..9], 19, &mut earlier),
+            Ok(Some(_))
+        ));
+    }
+}

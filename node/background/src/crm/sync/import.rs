@@ -1,0 +1,236 @@
+//! Takes in the rows of a table that is copied: some at a time, with a pause in favour of calls after each
+//! portion.
+
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_api::CustomerLine;
+use strowger_model::command::{Command, CrmChange, ImportBatch, Reply};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::merge::read_merged;
+use strowger_model::crm::{Profile, RejectedRow};
+use strowger_model::limits::{IMPORT_COLUMNS, IMPORT_TEXT_BYTES};
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::crm::customers::profile_from_line;
+use strowger_service::outbound::do_not_call;
+use tokio::runtime::Handle;
+
+use super::SyncJob;
+use crate::crm::limits;
+
+/// The reason why a copy has ended early.
+#[derive(Debug, PartialEq, Eq)]
+pub enum SyncAbort {
+    /// It came to nothing, for this reason.
+    Failed(String),
+    /// Another node goes on, or this one later.
+    Left,
+}
+
+/// A copy under way, on a thread that may block.
+pub struct SyncImporter<'o> {
+    pub context: &'o NodeContext,
+    pub job: &'o SyncJob,
+    runtime: Handle,
+    rows: Arc<dyn RowsRead + Send + Sync>,
+    until: Instant,
+    /// Hashes of the ids that have come.
+    seen: HashSet<u64>,
+    hasher: RandomState,
+    refused: u64,
+    /// Numbers to put on the DNC list before the batch.
+    opt_outs: Vec<E164>,
+    /// The rows that are not committed yet.
+    batch: ImportBatch,
+}
+
+impl<'o> SyncImporter<'o> {
+    /// Nothing of the table has come yet.
+    pub fn new(context: &'o NodeContext, job: &'o SyncJob) -> Self {
+        Self {
+            context,
+            job,
+            runtime: Handle::current(),
+            rows: context.cluster.rows(),
+            until: Instant::now() + limits::COPY_TIME,
+            seen: HashSet::new(),
+            hasher: RandomState::new(),
+            refused: 0,
+            opt_outs: Vec::new(),
+            batch: ImportBatch {
+                import: job.name.import_id(),
+                restart: true,
+                ..ImportBatch::default()
+            },
+        }
+    }
+
+    /// Waits for something that the source does, at most as long as `most`, and not beyond the time of the copy: a
+    /// source that sends a row now and then would keep all others from their turn.
+    pub fn block_on_source<T>(
+        &self,
+        most: Duration,
+        doing: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, SyncAbort> {
+        let stop = &self.context.stop;
+        let most = most.min(self.until.saturating_duration_since(Instant::now()));
+        let waiting = async {
+            let doing = tokio::time::timeout(most, doing);
+            stop.run_until_cancelled(doing).await
+        };
+        match self.runtime.block_on(waiting) {
+            None => Err(SyncAbort::Left),
+            Some(Err(_)) => Err(SyncAbort::Failed("the source timed out".to_owned())),
+            Some(Ok(done)) => done.map_err(SyncAbort::Failed),
+        }
+    }
+
+    /// Takes the next row, or the reason why it cannot be read. `columns` says what the source knows of
+    /// customers.
+    pub fn add_row(
+        &mut self,
+        columns: &BTreeSet<String>,
+        line: u64,
+        row: Result<CustomerLine, String>,
+    ) -> Result<(), SyncAbort> {
+        if self.batch.columns != *columns {
+            if columns.len() > IMPORT_COLUMNS {
+                let what = format!("the source has more than {IMPORT_COLUMNS} columns");
+                return Err(SyncAbort::Failed(what));
+            }
+            if self.batch.count > 0 {
+                self.commit(None)?;
+            }
+            self.batch.columns.clone_from(columns);
+        }
+        match row.and_then(|row| self.changed(row)) {
+            Ok(Some(profile)) => self.batch.rows.push(profile),
+            Ok(None) => self.batch.unchanged += 1,
+            Err(reason) => {
+                let mut reason = reason.replace(char::is_control, " ");
+                reason.truncate(reason.floor_char_boundary(IMPORT_TEXT_BYTES));
+                self.batch.rejects.push(RejectedRow { line, reason });
+                self.refused += 1;
+            }
+        }
+        self.batch.count += 1;
+        let changes = self.batch.rows.len() + self.batch.rejects.len();
+        let is_full = changes >= limits::IMPORT_COMMAND_ROWS
+            || self.batch.unchanged >= limits::COPY_NOTED_ROWS;
+        if is_full {
+            self.commit(None)?;
+        }
+        let what = if self.refused > limits::COPY_REFUSED {
+            format!("more than {} rows were rejected", limits::COPY_REFUSED)
+        } else if self.batch.offset + self.batch.count > limits::COPY_ROWS {
+            format!("the source has more than {} rows", limits::COPY_ROWS)
+        } else {
+            return Ok(());
+        };
+        Err(SyncAbort::Failed(what))
+    }
+
+    /// The customer in a row; `None` if the source had the row like this before, or if the customer was merged into
+    /// another one: the row would come again with each copy, and change nothing.
+    fn changed(&mut self, row: CustomerLine) -> Result<Option<Profile>, String> {
+        let id = row.id.trim().to_owned();
+        let about = |why: String| {
+            if id.is_empty() {
+                return why;
+            }
+            let id: String = id.chars().take(40).collect();
+            format!("customer {id}: {why}")
+        };
+        if !self.seen.insert(self.hasher.hash_one(&id)) && !id.is_empty() {
+            return Err(about("duplicate ID".to_owned()));
+        }
+        let profile = profile_from_line(&self.job.site, row).map_err(about)?;
+        self.opt_outs.extend(do_not_call::unlisted_numbers(
+            &*self.rows,
+            &self.job.tenant,
+            &profile,
+        ));
+        let known = read_customer(&*self.rows, &self.job.tenant, &profile.id);
+        if let Some(known) = known {
+            if known.copied.get(&self.batch.import) == Some(&profile.digest()) {
+                return Ok(None);
+            }
+            let whole = profile.clone().overlay(&known.profile, &self.batch.columns);
+            whole.check().map_err(about)?;
+        } else if read_merged(&*self.rows, &self.job.tenant, &profile.id).is_some() {
+            return Ok(None);
+        }
+        Ok(Some(profile))
+    }
+
+    /// The whole table has come. The source had the state `mark` then, and `before` at the copy before.
+    ///
+    /// While a row is refused, that one stays: otherwise the row would be in no list of refused ones any more, and
+    /// would not come again when the exchange could take it.
+    pub fn finish(mut self, mark: &str, before: Option<&str>) -> Result<(), SyncAbort> {
+        let mark = if self.refused == 0 {
+            mark
+        } else {
+            before.unwrap_or_default()
+        };
+        self.commit(Some(self.job.kept(mark)))
+    }
+
+    /// Commits the rows that have come. With the last of them comes the state of the source.
+    fn commit(&mut self, mark: Option<String>) -> Result<(), SyncAbort> {
+        let context = self.context;
+        if context.stop.is_cancelled() || !is_active_leader(context) {
+            return Err(SyncAbort::Left);
+        }
+        if Instant::now() > self.until {
+            return Err(SyncAbort::Failed("the sync timed out".to_owned()));
+        }
+        if !context.gauges.has_disk_space() {
+            let why = "the nodes' disks are nearly full, so writes are rejected";
+            return Err(SyncAbort::Failed(why.to_owned()));
+        }
+        let next = ImportBatch {
+            import: self.batch.import.clone(),
+            offset: self.batch.offset + self.batch.count,
+            columns: self.batch.columns.clone(),
+            ..ImportBatch::default()
+        };
+        let mut batch = std::mem::replace(&mut self.batch, next);
+        batch.last = mark.is_some();
+        batch.mark = mark.unwrap_or_default();
+        for change in do_not_call::global_list_changes(
+            &std::mem::take(&mut self.opt_outs),
+            do_not_call::FLAGGED,
+        ) {
+            self.propose(change)?;
+        }
+        self.propose(CrmChange::Import(batch))
+    }
+
+    fn propose(&self, change: CrmChange) -> Result<(), SyncAbort> {
+        let context = self.context;
+        let command = Command::crm(self.job.tenant.clone(), change);
+        let committing = async {
+            let _turn = context.imports.acquire().await;
+            let begun = Instant::now();
+            let deadline = limits::IMPORT_COMMIT_DEADLINE;
+            let reply = context.commands.propose(&command, deadline).await;
+            let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
+            tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
+            reply
+        };
+        let committing = context.stop.run_until_cancelled(committing);
+        match self.runtime.block_on(committing) {
+            Some(Ok(Reply::Refused(why))) => Err(SyncAbort::Failed(why.to_string())),
+            // The source is asked again after a pause, not at once: the cluster is busy.
+            Some(Err(why)) => Err(SyncAbort::Failed(why.to_string())),
+            Some(Ok(_)) => Ok(()),
+            None => Err(SyncAbort::Left),
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Copies tables of customers into the exchange, again and again, as the site says.
+//!
+//! The leader does it, one table after the other, and no call waits for it. How far a copy has come, and why it
+//! came to nothing, is committed: the next leader goes on with that. Rows that the source had like this before
+//! are left out, so that only changes cost something. No customer is removed.
+
+mod http;
+mod import;
+mod pagination;
+mod sources;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_model::command::{Command, CrmChange, SyncUpdate};
+use strowger_model::crm::{ImportRow, keys};
+use strowger_model::encoding::{decode_row, encode};
+use strowger_model::ids::{CopyName, TenantId};
+use strowger_model::limits::IMPORT_TEXT_BYTES;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{Site, SyncSpec};
+use strowger_model::time::TimeMs;
+use strowger_platform::failure::Backoff;
+use strowger_platform::fault::code;
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_supervisor::task;
+use tokio::time::MissedTickBehavior;
+
+use self::import::SyncAbort;
+use crate::crm::limits;
+
+/// A table that the site wants copied.
+pub struct SyncJob {
+    tenant: TenantId,
+    /// Its name in the site.
+    pub name: CopyName,
+    spec: SyncSpec,
+    /// Says how its rows are read.
+    site: Arc<Site>,
+    /// The copy under way, or the last one.
+    pub row: Option<ImportRow>,
+}
+
+impl SyncJob {
+    /// All tables that a site wants copied.
+    pub fn all(site: &Arc<Site>, rows: &(impl RowsRead + ?Sized)) -> Vec<Self> {
+        let jobs = site.copies.iter().map(|(name, spec)| {
+            let row = rows.get(
+                Table::CustomerImport,
+                &keys::import(&site.tenant, &name.import_id()),
+            );
+            Self {
+                tenant: site.tenant.clone(),
+                name: name.clone(),
+                spec: spec.clone(),
+                site: Arc::clone(site),
+                row: row.and_then(|row| decode_row(&row)),
+            }
+        });
+        jobs.collect()
+    }
+
+    /// When it is to be copied next; 0 = now.
+    pub fn due_at(&self) -> TimeMs {
+        let Some(row) = &self.row else {
+            return TimeMs(0);
+        };
+        match (row.failures, row.ended_at) {
+            (0, None) => TimeMs(0),
+            (0, Some(ended_at)) => ended_at.plus(self.spec.every_ms),
+            (failures, _) => {
+                let max_ms = self.spec.every_ms.max(limits::COPY_REST_MS);
+                let backoff = Backoff::from_millis(limits::COPY_REST_MS, max_ms);
+                row.updated_at.plus(backoff.delay_ms(failures - 1))
+            }
+        }
+    }
+
+    /// The state of the source that was copied completely last; `None` if everything is wanted.
+    fn mark(&self) -> Option<&str> {
+        let row = self.row.as_ref().filter(|row| row.ended_at.is_some())?;
+        row.mark.strip_prefix(&self.origin())
+    }
+
+    /// A state of the source as it is kept. Of a state with too many letters none is kept.
+    fn kept(&self, mark: &str) -> String {
+        let kept = format!("{}{mark}", self.origin());
+        let fits = !mark.is_empty() && kept.len() <= IMPORT_TEXT_BYTES;
+        if fits { kept } else { String::new() }
+    }
+
+    /// Distinguishes the states of this source from those of others, and of rows that were read in another way.
+    fn origin(&self) -> String {
+        let Site {
+            numbering,
+            timezone,
+            records,
+            ..
+        } = &*self.site;
+        let read_by = (numbering, timezone, &records.customer_fields);
+        let origin = blake3::hash(&encode(&(&self.spec.from, read_by)));
+        format!("{} ", &origin.to_hex()[..16])
+    }
+}
+
+/// Copies tables for ever, as long as this node leads.
+pub async fn run(context: Arc<NodeContext>) {
+    let mut told = BTreeSet::new();
+    let mut every = tokio::time::interval(limits::COPY_LOOK);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        if told.is_empty() {
+            context
+                .until_configured(|site| !site.copies.is_empty())
+                .await;
+        }
+        every.tick().await;
+        run_once(&context, context.now(), &mut told).await;
+    }
+}
+
+/// Copies the table that is due longest at the time `now`, if this node leads and there is one. `told` has the
+/// tables with an alarm.
+pub async fn run_once(context: &Arc<NodeContext>, now: TimeMs, told: &mut BTreeSet<CopyName>) {
+    let jobs = jobs(context);
+    tell(context, &jobs, told);
+    let due = jobs.into_iter().filter(|job| job.due_at() <= now);
+    // One that fails again and again does not keep the others from their turn.
+    if let Some(job) = due.min_by_key(SyncJob::due_at) {
+        copy(context, job).await;
+    }
+}
+
+/// The tables that this node has to copy.
+fn jobs(context: &NodeContext) -> Vec<SyncJob> {
+    if !is_active_leader(context) {
+        return Vec::new();
+    }
+    let sites: Vec<Arc<Site>> = {
+        let state = context.state.read();
+        let sites = state.sites.values();
+        sites.map(|row| Arc::clone(&row.site)).collect()
+    };
+    let rows = context.cluster.rows();
+    sites
+        .iter()
+        .flat_map(|site| SyncJob::all(site, &*rows))
+        .collect()
+}
+
+/// Copies a table once.
+async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
+    let (tenant, name) = (job.tenant.clone(), job.name.clone());
+    let own = Arc::clone(context);
+    // It takes long, and most of it waits for files and hosts.
+    let copying = task::spawn_blocking(move || sources::sync_table(&own, &job));
+    let why = match copying.await {
+        Ok(Ok(()) | Err(SyncAbort::Left)) => return,
+        Ok(Err(SyncAbort::Failed(why))) => why,
+        Err(why) => why.to_string(),
+    };
+    if !is_active_leader(context) {
+        return;
+    }
+    // The host may have written anything into it.
+    let why = why.replace(char::is_control, " ");
+    tracing::warn!(copy = name.as_str(), why, "CRM sync failed");
+    let change = CrmChange::Copy {
+        copy: name,
+        note: SyncUpdate::Failed(why),
+    };
+    let command = Command::crm(tenant, change);
+    // If it cannot be noted now, the copy is tried again sooner than it should be.
+    let _ = context
+        .commands
+        .propose(&command, limits::COMMIT_DEADLINE)
+        .await;
+}
+
+/// Raises an alarm for each table that could not be copied several times, and ends those that are over.
+fn tell(context: &NodeContext, jobs: &[SyncJob], told: &mut BTreeSet<CopyName>) {
+    let failing = |job: &&SyncJob| {
+        let row = job.row.as_ref();
+        row.is_some_and(|row| row.failures >= limits::COPY_FAILURES_TOLD)
+    };
+    let failing: Vec<&SyncJob> = jobs.iter().filter(failing).collect();
+    told.retain(|name| {
+        let fails = failing.iter().any(|job| job.name == *name);
+        if !fails {
+            context.conditions.clear(code::COPY_FAILS, name.as_str());
+        }
+        fails
+    });
+    for job in failing {
+        let why = job.row.as_ref().map_or("", |row| row.failure.as_str());
+        let what = format!("CRM sync {} failed: {why}", job.name);
+        let next = "check the source, then retry with `strowger customer copy`. Existing customers are kept";
+        let (name, conditions) = (job.name.as_str(), &context.conditions);
+        conditions.warning(code::COPY_FAILS, name, what, next);
+        told.insert(job.name.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// When a table is due whose last copy stands like this at 1,000 s.
+    fn due_s(failures: u32, ended_s: Option<u64>) -> u64 {
+        let row = ImportRow {
+            failures,
+            ended_at: ended_s.map(|s| TimeMs(s * 1_000)),
+            ..ImportRow::new("t".into(), "copy:people".to_owned(), TimeMs(1_000_000))
+        };
+        let job = SyncJob {
+            tenant: "t".into(),
+            name: "people".into(),
+            spec: SyncSpec::default(),
+            site: Arc::default(),
+            row: Some(row),
+        };
+        job.due_at().0 / 1_000
+    }
+
+    #[test]
+    fn a_copy_that_fails_rests_longer_each_time() {
+        assert_eq!(due_s(0, None), 0, "it was interrupted, or is wanted now");
+        assert_eq!(due_s(0, Some(1_000)), 1_900);
+        for (failures, wanted) in [(1, 1_060), (2, 1_120), (4, 1_480), (5, 1_900), (99, 1_900)] {
+            assert_eq!(due_s(failures, Some(500)), wanted, "{failures} failures");
+        }
+    }
+
+    #[test]
+    fn a_mark_of_another_source_is_none() {
+        let mut job = SyncJob {
+            tenant: "t".into(),
+            name: "people".into(),
+            spec: SyncSpec::default(),
+            site: Arc::default(),
+            row: None,
+        };
+        let mut row = ImportRow::new("t".into(), "copy:people".to_owned(), TimeMs(1));
+        (row.mark, row.ended_at) = (job.kept("monday"), Some(TimeMs(2)));
+        job.row = Some(row);
+        assert_eq!(job.mark(), Some("monday"));
+        job.spec.from = strowger_model::site::SyncSource::File("other.csv".to_owned());
+        assert_eq!(job.mark(), None);
+        assert_eq!(job.kept(&"x".repeat(IMPORT_TEXT_BYTES)), "");
+    }
+}

@@ -1,0 +1,229 @@
+//! Where tables come from: a CSV file, on this machine or at an HTTP address, or a program that speaks the line
+//! protocol.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::{Error, Read};
+use std::sync::Arc;
+use std::time::UNIX_EPOCH;
+
+use futures_util::SinkExt;
+use serde_json::{Map, Value, json};
+use strowger_api::CustomerLine;
+use strowger_formats::table::crm::{CustomerColumns, customer_schema};
+use strowger_formats::table::number::canonical;
+use strowger_formats::table::{Options, Row, Source};
+use strowger_model::site::{LookupSpec, SyncSource};
+use strowger_platform::http_client::parse_ca_certificates;
+use strowger_platform::lookup::line::{LineLookup, STRANGE, read_reply};
+use strowger_service::NodeContext;
+use strowger_service::crm::fields::locale;
+use strowger_site::record_kind::customer_kind;
+
+use super::SyncJob;
+use super::import::{SyncAbort, SyncImporter};
+use crate::crm::limits;
+
+/// The folder beside the data of the exchange that has the files to be copied.
+pub const FOLDER: &str = "copies";
+
+/// Copies a table once, on a thread that may block.
+pub fn sync_table(context: &NodeContext, job: &SyncJob) -> Result<(), SyncAbort> {
+    let secret = secret(context, job)?;
+    let vouching = job.spec.authorities.as_deref().unwrap_or_default();
+    let vouching = parse_ca_certificates(vouching).map_err(SyncAbort::Failed)?;
+    let taking = SyncImporter::new(context, job);
+    match &job.spec.from {
+        SyncSource::Url(url) => super::http::sync(taking, url, secret.as_deref(), &vouching),
+        SyncSource::File(name) => from_file(taking, name),
+        SyncSource::Line(address) => {
+            let (name, spec) = (job.name.secret(), LookupSpec::default());
+            let secret = secret.unwrap_or_default();
+            let line = LineLookup::new(address, &name, &spec, &secret, &vouching);
+            from_line(taking, &line.map_err(SyncAbort::Failed)?)
+        }
+    }
+}
+
+/// The secret for the host of a table, if the site has one.
+fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAbort> {
+    if !job.spec.has_secret {
+        return Ok(None);
+    }
+    let missing = "secret missing; reapply the site file with its secret files";
+    match context
+        .vault
+        .host_secret(&*context.cluster.rows(), &job.site, &job.name.secret())
+    {
+        Some(secret) => Ok(Some(secret)),
+        None => Err(SyncAbort::Failed(missing.to_owned())),
+    }
+}
+
+/// Copies a file on this machine if it has changed.
+fn from_file(mut taking: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> {
+    let folder = taking.context.gauges.data_dir().unwrap_or_default();
+    let path = folder.join(FOLDER).join(name);
+    let node = taking.context.cluster.node();
+    let missing = |why: Error| {
+        let path = path.display();
+        SyncAbort::Failed(format!("{path} on node {node}: {why}"))
+    };
+    let about = std::fs::metadata(&path).map_err(missing)?;
+    if !about.is_file() {
+        return Err(missing(Error::other("not a regular file")));
+    }
+    let changed = about.modified().map_err(missing)?;
+    let changed = changed.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let mark = format!("{} {}", about.len(), changed.as_nanos());
+    if taking.job.mark() != Some(mark.as_str()) {
+        import_file(&mut taking, File::open(&path).map_err(missing)?)?;
+    }
+    taking.finish(&mark, None)
+}
+
+/// Spools a response to an unnamed file, because the reader makes several passes.
+pub(super) fn download(context: &NodeContext, mut body: impl Read) -> Result<File, Error> {
+    let mut file =
+        tempfile::tempfile_in(context.gauges.data_dir().unwrap_or_else(std::env::temp_dir))?;
+    while std::io::copy(&mut body.by_ref().take(1 << 20), &mut file)? > 0
+        && file.metadata()?.len() <= limits::COPY_BYTES
+    {
+        if context.stop.is_cancelled() || !context.gauges.has_disk_space() {
+            return Err(Error::other(
+                "the node is stopping, or the disks are nearly full",
+            ));
+        }
+    }
+    Ok(file)
+}
+
+/// Imports the rows of a CSV file or workbook.
+pub(super) fn import_file(taking: &mut SyncImporter<'_>, file: File) -> Result<(), SyncAbort> {
+    if file
+        .metadata()
+        .is_ok_and(|file| file.len() > limits::COPY_BYTES)
+    {
+        return Err(SyncAbort::Failed(
+            "the source exceeds the size limit".to_owned(),
+        ));
+    }
+    let failed = |error: strowger_formats::table::Error| SyncAbort::Failed(error.to_string());
+    let options = Options {
+        locale: locale(&taking.job.site),
+        ..Options::default()
+    };
+    let schema = customer_schema(&customer_kind(&taking.job.site));
+    let table =
+        strowger_formats::table::Table::open(&Source::File(Arc::new(file)), &schema, &options)
+            .map_err(failed)?;
+    table
+        .require(&["id"])
+        .map_err(|_| SyncAbort::Failed("missing column id".to_owned()))?;
+    for note in &table.notes {
+        tracing::info!(
+            copy = taking.job.name.as_str(),
+            note,
+            "CRM sync file notice"
+        );
+    }
+    let columns = CustomerColumns::from_table(&table, &options.locale);
+    let names = columns.names();
+    for row in table.rows() {
+        let row = row.map_err(failed)?;
+        taking.add_row(&names, row.line, columns.line(&row))?;
+    }
+    Ok(())
+}
+
+/// Copies a table from a program that speaks the line protocol: the rows that were changed since the last copy,
+/// if the program knows them.
+fn from_line(mut taking: SyncImporter<'_>, host: &LineLookup) -> Result<(), SyncAbort> {
+    let before = taking.job.mark();
+    let question = json!({"id": 1, "copy": taking.job.name.as_str(), "since": before}).to_string();
+    let asking = async {
+        let mut lines = host.connect().await?;
+        let asked = lines.send(question).await;
+        asked.map(|()| lines).map_err(|why| why.to_string())
+    };
+    let mut lines = taking.block_on_source(limits::COPY_REACHED, asking)?;
+    let mut rows = JsonRows::new();
+    for number in 1.. {
+        let said = taking.block_on_source(limits::COPY_SILENCE, read_reply(&mut lines))?;
+        if let Some(end) = said.get("end").and_then(Value::as_str) {
+            return taking.finish(end, before);
+        }
+        let refused = said.get("refused").and_then(Value::as_str);
+        match (said.get("row").and_then(Value::as_object), refused) {
+            (Some(row), _) => rows.import(&mut taking, number, row)?,
+            (None, Some(why)) => taking.add_row(&rows.names, number, Err(why.to_owned()))?,
+            (None, None) => return Err(SyncAbort::Failed(STRANGE.to_owned())),
+        }
+    }
+    Ok(())
+}
+
+/// Imports JSON objects as rows.
+pub(super) struct JsonRows {
+    /// Matching headings is slow, and most rows have the keys of the previous one.
+    layouts: BTreeMap<Vec<String>, Result<CustomerColumns, String>>,
+    /// All columns so far. Rows may omit empty values, and each change of columns costs a commit.
+    names: BTreeSet<String>,
+}
+
+impl JsonRows {
+    pub(super) fn new() -> Self {
+        Self {
+            layouts: BTreeMap::new(),
+            names: BTreeSet::from(["id".to_owned()]),
+        }
+    }
+
+    pub(super) fn import(
+        &mut self,
+        taking: &mut SyncImporter<'_>,
+        number: u64,
+        row: &Map<String, Value>,
+    ) -> Result<(), SyncAbort> {
+        let keys: Vec<String> = row.keys().cloned().collect();
+        self.layouts.retain(|known, _| *known == keys);
+        let columns = self.layouts.entry(keys).or_insert_with(|| {
+            CustomerColumns::from_names(row.keys(), &customer_kind(&taking.job.site))
+        });
+        let columns = columns.clone().map_err(SyncAbort::Failed)?;
+        self.names.extend(columns.names());
+        taking.add_row(&self.names, number, line_of(&columns, number, row))
+    }
+}
+
+/// A row in JSON as it would stand in a file.
+fn line_of(
+    columns: &CustomerColumns,
+    number: u64,
+    row: &Map<String, Value>,
+) -> Result<CustomerLine, String> {
+    let texts = row
+        .iter()
+        .map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
+    let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
+    columns.line(&Row {
+        line: number,
+        cells: texts,
+        ..Row::default()
+    })
+}
+
+/// A value in JSON as text, several of them with commas between.
+fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::Null => Some(String::new()),
+        Value::Bool(is_so) => Some(is_so.to_string()),
+        Value::Number(number) => Some(canonical(&number.to_string())),
+        Value::String(text) => Some(text.clone()),
+        Value::Array(values) => {
+            let texts = values.iter().map(text).collect::<Option<Vec<String>>>()?;
+            Some(texts.join(","))
+        }
+        Value::Object(_) => None,
+    }
+}

@@ -1,0 +1,173 @@
+//! The contents of reports: the columns, and how each figure is counted, in words.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use strowger_api::{CallStats, MEANINGS, OutcomeCount};
+
+use crate::delivery::spreadsheet::{Column, Kind};
+
+fn column(title: impl Into<String>, field: impl Into<String>, kind: Kind) -> Column {
+    Column {
+        title: title.into(),
+        field: field.into(),
+        kind,
+    }
+}
+
+/// The outcomes and groups of outcomes in some figures.
+fn outcomes(figures: &CallStats) -> impl Iterator<Item = &OutcomeCount> {
+    let groups = figures.outcomes.iter();
+    groups.flat_map(|group| std::iter::once(group).chain(&group.below))
+}
+
+/// The field with the number of calls that have an outcome. The interface has no field with a blank.
+fn field_of(outcome: &str) -> String {
+    format!("outcome {outcome}")
+}
+
+/// A row of figures: the fields of the interface, and one for each outcome.
+///
+/// # Errors
+/// It has no form in JSON.
+pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
+    let mut row = serde_json::to_value(figures)?;
+    // Calls enter queues only; what an agent is offered are offers.
+    if matches!(figures.of.as_str(), "agent" | "agent_channel" | "team") {
+        row["offered"] = figures.offers.into();
+    }
+    for one in outcomes(figures) {
+        row[field_of(&one.outcome)] = one.calls.into();
+    }
+    for pause in &figures.pauses {
+        row[format!("pause {}", pause.reason)] = pause.paused_ms.into();
+    }
+    Ok(row)
+}
+
+/// The columns of these figures, with the formula of the service level beside the number. Each outcome has one.
+pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
+    let mut columns = vec![
+        column("From", "from_at", Kind::Time),
+        column("To", "to_at", Kind::Time),
+        column("Name", "name", Kind::Text),
+    ];
+    for one in MEANINGS {
+        let mut title = one.title.to_owned();
+        if let Some(first) = title.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        columns.push(match one.field {
+            field if field.ends_with("_ms") => {
+                column(format!("{title} (s)"), field, Kind::Duration)
+            }
+            field if field.ends_with("_permille") => {
+                column(format!("{title} (%)"), field, Kind::Share)
+            }
+            field => column(title, field, Kind::Number),
+        });
+        if one.field == "sl_permille" {
+            let title = "How the service level is counted";
+            columns.push(column(title, "sl_words", Kind::Text));
+        }
+    }
+    columns.extend([
+        column("Talk (s)", "talk_ms", Kind::Duration),
+        column("Hold (s)", "hold_ms", Kind::Duration),
+        column("Wrap-up (s)", "wrap_ms", Kind::Duration),
+    ]);
+    if list.iter().any(|one| one.of == "agent") {
+        columns.push(column("Agent name", "agent_name", Kind::Text));
+    }
+    if list.iter().any(|one| one.channel.is_some()) {
+        columns.extend([
+            column("Handled", "handled", Kind::Number),
+            column("First response (s)", "first_response_ms", Kind::Duration),
+            column("Messages in", "messages_in", Kind::Number),
+            column("Messages out", "messages_out", Kind::Number),
+            column("SMS parts", "sms_parts", Kind::Number),
+        ]);
+    }
+    let names = list.iter().flat_map(outcomes);
+    let names: BTreeSet<&str> = names.map(|one| one.outcome.as_str()).collect();
+    let outcomes = names.into_iter();
+    columns.extend(outcomes.map(|name| {
+        let title = format!("Outcome: {name}");
+        column(title, field_of(name), Kind::Number)
+    }));
+    let pauses = list.iter().flat_map(|figures| &figures.pauses);
+    let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
+    columns.extend(reasons.into_iter().map(|reason| {
+        column(
+            format!("Pause: {reason} (s)"),
+            format!("pause {reason}"),
+            Kind::Duration,
+        )
+    }));
+    if list.iter().any(|one| one.reviews.is_some()) {
+        columns.push(column("Reviews", "reviews", Kind::Number));
+        columns.push(column("Quality score (%)", "quality_permille", Kind::Share));
+    }
+    columns
+}
+
+/// The columns of call records.
+pub fn cdr_columns() -> Vec<Column> {
+    vec![
+        column("Started", "started_at", Kind::Time),
+        column("From", "from", Kind::Text),
+        column("To", "to", Kind::Text),
+        column("Result", "disposition", Kind::Text),
+        column("Waited (s)", "wait_ms", Kind::Duration),
+        column("Talked (s)", "talk_ms", Kind::Duration),
+        column("Client", "client", Kind::Text),
+        column("Queue", "queue", Kind::Text),
+        column("Agent", "agent", Kind::Text),
+        column("Customer", "customer", Kind::Text),
+        column("Answered", "answered_at", Kind::Time),
+        column("Ended", "ended_at", Kind::Time),
+        column("SIP status", "sip_status", Kind::Number),
+        column("Call", "call", Kind::Text),
+        column("Outcome", "outcome", Kind::Text),
+        column("Script", "script", Kind::Text),
+    ]
+}
+
+/// Each figure with its meaning.
+pub fn stat_definitions() -> Vec<(String, String)> {
+    let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
+    let outcome = (
+        "outcome",
+        "outcomes (disposition codes) of completed calls, one per agent; a group is the sum of its outcomes",
+    );
+    let known = known.map(|one| (one.title, one.words)).chain([outcome]);
+    let known = known.map(|(title, words)| (title.to_owned(), words.to_owned()));
+    known.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_column_has_its_field() {
+        let outcome = |name: &str, below| OutcomeCount {
+            outcome: name.to_owned(),
+            calls: 3,
+            below,
+        };
+        let late = outcome("complaint/late", Vec::new());
+        let with_some = CallStats {
+            outcomes: vec![outcome("complaint", vec![late])],
+            ..CallStats::default()
+        };
+        let object = row(&with_some).expect("JSON");
+        let columns = stats_columns(&[CallStats::default(), with_some]);
+        for column in &columns {
+            assert!(object.get(&column.field).is_some(), "{column:?}");
+        }
+        let last = columns.last().expect("there are some");
+        assert_eq!(last.title, "Outcome: complaint/late");
+        assert_eq!(object[&last.field], 3);
+    }
+}

@@ -1,0 +1,351 @@
+//! Writes a table into a file for spreadsheets: an Excel workbook, or CSV.
+//!
+//! Rows go to the disk as they come, so that a long table takes no more memory than a short one. Names and
+//! numbers come from callers: text that a spreadsheet would take for a formula begins with an apostrophe in
+//! CSV, and is marked as text in a workbook.
+
+use std::fs::File;
+use std::io::{BufWriter, Write};
+use std::path::Path;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
+use serde_json::Value;
+use strowger_model::site::ReportFormat;
+
+/// How the values of a column are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A text.
+    Text,
+    /// RFC 3339, shown by the clock of the tenant.
+    Time,
+    /// Milliseconds, shown in seconds.
+    Duration,
+    /// Thousandths, shown in per cent.
+    Share,
+    /// A whole number.
+    Number,
+    /// A text or any number, unconverted.
+    Any,
+}
+
+/// A column.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Column {
+    /// Its heading.
+    pub title: String,
+    /// The field of the objects.
+    pub field: String,
+    /// Its kind.
+    pub kind: Kind,
+}
+
+/// A value on its way into a cell.
+#[derive(Clone, Debug, PartialEq)]
+enum Cell {
+    Empty,
+    Text(String),
+    /// Local time in seconds since 1970.
+    Time(i64),
+    Number(f64),
+}
+
+impl Cell {
+    fn of(value: &Value, kind: Kind, zone: &TimeZone) -> Self {
+        let number = |number: u64| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
+        let cell = match kind {
+            Kind::Any if value.is_number() => value.as_f64().map(Self::Number),
+            Kind::Text | Kind::Any => value.as_str().map(|text| {
+                // Excel takes no longer texts, and callers may write anything.
+                let text = text.chars().take(TEXT_LETTERS);
+                Self::Text(
+                    text.map(|one| if one.is_control() { ' ' } else { one })
+                        .collect(),
+                )
+            }),
+            Kind::Time => value.as_str().and_then(|time| {
+                let time: Timestamp = time.parse().ok()?;
+                let offset = i64::from(zone.to_offset(time).seconds());
+                Some(Self::Time(time.as_second() + offset))
+            }),
+            Kind::Duration => {
+                let ms = value.as_u64();
+                // Whole seconds, as lists show them.
+                ms.map(|ms| Self::Number(number(ms / 1_000)))
+            }
+            Kind::Share => value
+                .as_u64()
+                .map(|share| Self::Number(number(share) / 10.0)),
+            Kind::Number => value.as_u64().map(|count| Self::Number(number(count))),
+        };
+        cell.unwrap_or(Self::Empty)
+    }
+}
+
+/// Letters in a cell of Excel.
+const TEXT_LETTERS: usize = 32_767;
+
+/// A file that is being written.
+pub struct Sheet {
+    columns: Vec<Column>,
+    zone: TimeZone,
+    rows: Rows,
+}
+
+enum Rows {
+    Excel(Box<Excel>),
+    Csv(Box<csv::Writer<BufWriter<File>>>, Separator),
+}
+
+impl Sheet {
+    /// Begins the file at `path`. `name` is that of the table within a workbook.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn create(
+        path: &Path,
+        format: ReportFormat,
+        (name, columns): (&str, Vec<Column>),
+        zone: &TimeZone,
+    ) -> Result<Self, String> {
+        let rows = match format {
+            ReportFormat::Xlsx => Excel::begin(path, name, &columns)
+                .map(|excel| Rows::Excel(Box::new(excel)))
+                .map_err(|why| why.to_string()),
+            ReportFormat::Html => Err("html is not a spreadsheet format".to_owned()),
+            ReportFormat::Csv => {
+                let separator = Separator::usual(zone);
+                begin_csv(path, separator, &columns)
+                    .map(|csv| Rows::Csv(Box::new(csv), separator))
+                    .map_err(|why| why.to_string())
+            }
+        };
+        Ok(Self {
+            columns,
+            zone: zone.clone(),
+            rows: rows?,
+        })
+    }
+
+    /// Adds a row for an object of the interface.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn add(&mut self, object: &Value) -> Result<(), String> {
+        let zone = &self.zone;
+        let cells = self.columns.iter().map(|column| {
+            let value = object.get(&column.field).unwrap_or(&Value::Null);
+            Cell::of(value, column.kind, zone)
+        });
+        match &mut self.rows {
+            Rows::Excel(excel) => excel.add(cells).map_err(|why| why.to_string()),
+            Rows::Csv(csv, separator) => {
+                let texts = cells.map(|cell| csv_text(cell, *separator));
+                csv.write_record(texts).map_err(|why| why.to_string())
+            }
+        }
+    }
+
+    /// Completes the file at `path`. A workbook gets a second table with these words about the first.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn finish(self, path: &Path, words: &[(String, String)]) -> Result<(), String> {
+        match self.rows {
+            Rows::Excel(excel) => excel.save(path, words).map_err(|why| why.to_string()),
+            Rows::Csv(mut csv, _) => csv.flush().map_err(|why| why.to_string()),
+        }
+    }
+}
+
+/// The separator of the fields of a CSV file, as Excel expects it where people live by a time zone. Where
+/// that is a semicolon, numbers have a comma.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Separator {
+    Comma,
+    Semicolon,
+}
+
+impl Separator {
+    fn usual(zone: &TimeZone) -> Self {
+        let name = zone.iana_name().unwrap_or_default();
+        let points = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
+        match name.starts_with("Europe/") && !points.contains(&name) {
+            true => Self::Semicolon,
+            false => Self::Comma,
+        }
+    }
+}
+
+fn begin_csv(
+    path: &Path,
+    separator: Separator,
+    columns: &[Column],
+) -> Result<csv::Writer<BufWriter<File>>, std::io::Error> {
+    let mut file = BufWriter::new(File::create(path)?);
+    // The mark by which Excel recognises UTF-8.
+    file.write_all("\u{feff}".as_bytes())?;
+    let between = match separator {
+        Separator::Comma => b',',
+        Separator::Semicolon => b';',
+    };
+    let mut csv = csv::WriterBuilder::new()
+        .delimiter(between)
+        .terminator(csv::Terminator::CRLF)
+        .from_writer(file);
+    csv.write_record(columns.iter().map(|column| &column.title))?;
+    Ok(csv)
+}
+
+fn csv_text(cell: Cell, separator: Separator) -> String {
+    match cell {
+        Cell::Empty => String::new(),
+        Cell::Number(number) => {
+            let text = number.to_string();
+            match separator {
+                Separator::Comma => text,
+                Separator::Semicolon => text.replace('.', ","),
+            }
+        }
+        Cell::Time(seconds) => match Timestamp::from_second(seconds) {
+            Ok(time) => time.strftime("%Y-%m-%d %H:%M:%S").to_string(),
+            Err(_) => String::new(),
+        },
+        Cell::Text(text) if strowger_formats::table::cell::needs_guard(&text) => format!("'{text}"),
+        Cell::Text(text) => text,
+    }
+}
+
+/// A workbook. Its rows wait in a temporary file beside it.
+struct Excel {
+    book: Workbook,
+    sheet: Worksheet,
+    row: u32,
+    time: Format,
+}
+
+/// Seconds since 1970 as Excel counts time: in days, of which 25,569 had passed by then.
+fn days(seconds: i64) -> f64 {
+    const DAY: i64 = 86_400;
+    let whole = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);
+    let rest = i32::try_from(seconds.rem_euclid(DAY)).unwrap_or(0);
+    25_569.0 + f64::from(whole) + f64::from(rest) / 86_400.0
+}
+
+impl Excel {
+    fn begin(path: &Path, name: &str, columns: &[Column]) -> Result<Self, XlsxError> {
+        let mut book = Workbook::new();
+        if let Some(folder) = path.parent().filter(|one| !one.as_os_str().is_empty()) {
+            book.set_tempdir(folder)?;
+        }
+        let mut sheet = book.new_worksheet_with_constant_memory()?;
+        sheet.set_name(name)?;
+        let bold = Format::new().set_bold().set_text_wrap();
+        for (place, column) in (0..).zip(columns) {
+            let width = match column.kind {
+                Kind::Time => 19.0,
+                Kind::Text | Kind::Any => 18.0,
+                Kind::Duration | Kind::Share | Kind::Number => 12.0,
+            };
+            sheet.set_column_width(place, width)?;
+            sheet.write_string_with_format(0, place, &column.title, &bold)?;
+        }
+        sheet.set_freeze_panes(1, 0)?;
+        Ok(Self {
+            book,
+            sheet,
+            row: 1,
+            time: Format::new().set_num_format("yyyy-mm-dd hh:mm:ss"),
+        })
+    }
+
+    fn add(&mut self, cells: impl Iterator<Item = Cell>) -> Result<(), XlsxError> {
+        let (sheet, row) = (&mut self.sheet, self.row);
+        for (column, cell) in (0..).zip(cells) {
+            match cell {
+                Cell::Empty => {}
+                Cell::Text(text) => {
+                    sheet.write_string(row, column, text)?;
+                }
+                Cell::Number(number) => {
+                    sheet.write_number(row, column, number)?;
+                }
+                Cell::Time(seconds) => {
+                    sheet.write_number_with_format(row, column, days(seconds), &self.time)?;
+                }
+            }
+        }
+        self.row += 1;
+        Ok(())
+    }
+
+    fn save(mut self, path: &Path, words: &[(String, String)]) -> Result<(), XlsxError> {
+        self.book.push_worksheet(self.sheet);
+        if !words.is_empty() {
+            let sheet = self.book.add_worksheet();
+            sheet.set_name("Definitions")?;
+            sheet.set_column_width(0, 30.0)?;
+            sheet.set_column_width(1, 100.0)?;
+            for (row, (name, meaning)) in (0..).zip(words) {
+                sheet.write_string(row, 0, name)?;
+                sheet.write_string(row, 1, meaning)?;
+            }
+        }
+        self.book.save(path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn columns() -> Vec<Column> {
+        let column = |title: &str, field: &str, kind| Column {
+            title: title.to_owned(),
+            field: field.to_owned(),
+            kind,
+        };
+        vec![
+            column("From", "from_at", Kind::Time),
+            column("Name", "name", Kind::Text),
+            column("Service level (%)", "sl_permille", Kind::Share),
+            column("Talk (s)", "talk_ms", Kind::Duration),
+        ]
+    }
+
+    #[test]
+    fn a_table_opens_in_excel_where_the_company_is() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let row = json!({"from_at": "2026-11-22T23:00:00.000Z", "name": "=cmd", "sl_permille": 793,
+            "talk_ms": 61_999, "further": 1});
+        for (zone, line) in [
+            ("Europe/Berlin", "2026-11-23 00:00:00;'=cmd;79,3;61\r\n"),
+            ("Asia/Shanghai", "2026-11-23 07:00:00,'=cmd,79.3,61\r\n"),
+        ] {
+            let zone = TimeZone::get(zone).expect("known");
+            let path = folder.path().join("a.csv");
+            let sheet = Sheet::create(&path, ReportFormat::Csv, ("Figures", columns()), &zone);
+            let mut sheet = sheet.expect("begun");
+            sheet.add(&row).expect("written");
+            sheet.finish(&path, &[]).expect("written");
+            let text = std::fs::read_to_string(&path).expect("there");
+            assert!(
+                text.starts_with('\u{feff}') && text.ends_with(line),
+                "{text}"
+            );
+        }
+        let path = folder.path().join("a.xlsx");
+        let zone = TimeZone::UTC;
+        let sheet = Sheet::create(&path, ReportFormat::Xlsx, ("Figures", columns()), &zone);
+        let mut sheet = sheet.expect("begun");
+        sheet.add(&row).expect("written");
+        let words = [("Talk".to_owned(), "without hold".to_owned())];
+        sheet.finish(&path, &words).expect("written");
+        let bytes = std::fs::read(&path).expect("there");
+        assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP archive");
+    }
+}

@@ -1,0 +1,679 @@
+//! Everything that the exchange has about a person, in one ZIP file: `index.html` to read, `data.json` for programs,
+//! and the sound of recordings and messages.
+//!
+//! It is written while it is read, so that it takes little memory however much there is. What is written about other
+//! people is left out, also if a number of the person stands in it.
+
+use std::collections::BTreeSet;
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use jiff::tz::TimeZone;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use strowger_audio::recording::wav::Wav;
+use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::acd::saved_position::SavedPositionRow;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::conversation::sms::SmsPartsRow;
+use strowger_model::conversation::{AttachmentRow, ConversationRow, read};
+use strowger_model::crm::case::case_key;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::history::versions;
+use strowger_model::crm::record::records_of;
+use strowger_model::crm::{Case, HistorySubject, Interaction, Record, keys};
+use strowger_model::encoding::{decode_row, encode_row, rewrite_strings};
+use strowger_model::ids::{CustomerId, MailboxName, RecordingId};
+use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
+use strowger_model::operations::job::JobRow;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::quality::Contact;
+use strowger_model::quality::store::reviews_of;
+use strowger_model::recording::RecordingRow;
+use strowger_model::scan::scan_all;
+use strowger_model::security::access::AuditRow;
+use strowger_model::security::spending::SpendingRow;
+use strowger_model::site::MailboxOwner;
+use strowger_model::time::TimeMs;
+use strowger_model::transcript::TranscriptRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_platform::runtime::at_low_priority;
+use strowger_service::{NodeContext, view};
+use strowger_state::crm::event_links::OTHER_CUSTOMERS;
+use strowger_state::crm::participant::Participation;
+use strowger_state::crm::personal_data::ErasureAction;
+use strowger_state::tables::conversations::CONVERSATION;
+use strowger_state::tables::{self, PersonalData, RowRef};
+use strowger_supervisor::task;
+use tokio::runtime::Handle;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use zip::ZipWriter;
+use zip::write::{SimpleFileOptions, StreamWriter};
+
+use super::page::Page;
+use crate::gdpr::subject::{Subject, conversations_of};
+use crate::gdpr::{conversations, limits};
+
+/// The parts of the file: the name for programs, the title, and an explanation.
+const PARTS: [(&str, &str, &str); 18] = [
+    (
+        "customer",
+        "Customer record",
+        "The details we hold about you.",
+    ),
+    (
+        "versions",
+        "Change history",
+        "Previous versions, with the time of each change.",
+    ),
+    (
+        "records",
+        "Related records",
+        "Purchases, products and other records, with previous versions.",
+    ),
+    (
+        "cases",
+        "Cases",
+        "Complaints, repairs and other cases, with notes and previous versions.",
+    ),
+    (
+        "tasks",
+        "Completed and planned outbound calls",
+        "Campaign calls and scheduled callbacks, with the consent they relied on.",
+    ),
+    ("opt_outs", "Do-not-call list entries", ""),
+    ("blocklist", "Blocklist entries", ""),
+    ("contacts", "Contact history", ""),
+    (
+        "calls",
+        "Calls",
+        "Including call notes and your survey responses.",
+    ),
+    (
+        "recordings",
+        "Recordings",
+        "Each entry gives the location of its audio file.",
+    ),
+    (
+        "conversations",
+        "Chats, e-mails, text messages and faxes",
+        "Their attachments are in the folder attachments.",
+    ),
+    ("messages", "Voicemail messages", ""),
+    (
+        "reviews",
+        "Quality reviews",
+        "Staff comments on your calls and conversations.",
+    ),
+    (
+        "open",
+        "Pending follow-ups",
+        "Callbacks you requested, and unanswered calls.",
+    ),
+    ("refused", "Calls to you blocked by a call limit", ""),
+    ("audit", "Audit log of staff actions on your data", ""),
+    ("events", "Event log", ""),
+    (
+        "other",
+        "Other data",
+        "Such as rejected import rows, undelivered notifications and staff requests for help.",
+    ),
+];
+
+/// The part with a table's rows; `None` if they are read by key, with their customer, conversation or call.
+fn part_of(table: Table) -> Option<&'static str> {
+    Some(match table {
+        Table::Customer
+        | Table::History
+        | Table::Record
+        | Table::Interaction
+        | Table::Conversation
+        | Table::ClosedConversation
+        | Table::ConversationMessage
+        | Table::ConversationDraft
+        | Table::Transcript
+        | Table::Review => return None,
+        Table::Case => "cases",
+        Table::Task => "tasks",
+        Table::OptOut => "opt_outs",
+        Table::Blocklist => "blocklist",
+        Table::Cdr => "calls",
+        Table::Recording => "recordings",
+        Table::Message => "messages",
+        Table::Callback | Table::Unreached | Table::Place => "open",
+        Table::Spending => "refused",
+        Table::Audit => "audit",
+        Table::Event => "events",
+        _ => "other",
+    })
+}
+
+/// The pieces of a file, as they are written.
+pub type ExportChunks = mpsc::Receiver<io::Result<Bytes>>;
+
+/// Begins to write the file of a person, and gives its pieces. `place` is given back at its end.
+pub fn spawn_export(
+    context: Arc<NodeContext>,
+    subject: Subject,
+    place: OwnedSemaphorePermit,
+) -> (ExportChunks, task::BlockingTask<()>) {
+    let (give, pieces) = mpsc::channel(4);
+    let handle = Handle::current();
+    let producer = task::spawn_blocking(move || {
+        let pipe = Pipe {
+            give,
+            handle: handle.clone(),
+        };
+        let written =
+            at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
+        if let Err(why) = written {
+            tracing::warn!(%why, "GDPR export aborted");
+            // Without this the reader would take it for complete.
+            let _ = pipe.give(Err(why));
+        }
+        drop(place);
+    });
+    (pieces, producer)
+}
+
+/// Gives bytes to a reader who may be slow.
+#[derive(Clone)]
+struct Pipe {
+    give: mpsc::Sender<io::Result<Bytes>>,
+    handle: Handle,
+}
+
+impl Pipe {
+    fn give(&self, piece: io::Result<Bytes>) -> io::Result<()> {
+        let giving = self.give.send(piece);
+        let given = async { tokio::time::timeout(limits::BACKUP_STALL_MAX, giving).await };
+        match self.handle.block_on(given) {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_)) => Err(io::Error::other("the client disconnected")),
+            Err(_) => Err(io::Error::other("the client stalled")),
+        }
+    }
+}
+
+impl Write for Pipe {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.give(Ok(Bytes::copy_from_slice(bytes)))?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+type Archived = ZipWriter<StreamWriter<BufWriter<Pipe>>>;
+
+fn options() -> SimpleFileOptions {
+    SimpleFileOptions::default().unix_permissions(0o600)
+}
+
+fn value(row: &impl Serialize) -> Value {
+    serde_json::to_value(row).unwrap_or_default()
+}
+
+/// Voicemail for an extension is private.
+fn may_hear(subject: &Subject, mailbox: &MailboxName) -> bool {
+    let spec = subject.site.mailboxes.all.get(mailbox);
+    subject.hears_all || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
+}
+
+/// The texts in a stored row, each with its field.
+fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
+    let mut texts = BTreeSet::new();
+    rewrite_strings(row, |field, text| {
+        texts.insert((field.to_owned(), text.to_owned()));
+        None
+    });
+    texts
+}
+
+/// All that there is about a person.
+struct Dossier<'a> {
+    context: &'a NodeContext,
+    subject: &'a Subject,
+    handle: Handle,
+    rows: Arc<dyn RowsRead + Send + Sync>,
+    found: BTreeSet<RowRef>,
+    conversations: Vec<ConversationRow>,
+    participations: Vec<Participation>,
+    /// Filled as their audio is written.
+    recordings: Vec<Value>,
+    zone: TimeZone,
+}
+
+impl<'a> Dossier<'a> {
+    fn new(context: &'a NodeContext, subject: &'a Subject, handle: Handle) -> Self {
+        let (rows, traces) = (context.cluster.rows(), subject.traces());
+        let candidates = subject.rows(&*rows, &context.analytics);
+        let conversations = conversations_of(&candidates, &traces);
+        let cases = conversations
+            .iter()
+            .filter_map(|row| read::anonymous_case(&*rows, row));
+        let mut found: BTreeSet<RowRef> = cases
+            .map(|case| (Table::Case, case_key(&case.tenant, case.id)))
+            .collect();
+        for table in Table::ALL
+            .into_iter()
+            .filter(|table| part_of(*table).is_some())
+        {
+            let keys = traces.disclosed_rows(&candidates, table, limits::PERSON_ROWS_MAX);
+            found.extend(keys.into_iter().map(|key| (table, key)));
+        }
+        for id in conversations
+            .iter()
+            .flat_map(|row| conversations::withheld_files(&*rows, row))
+        {
+            found.remove(&(Table::Attachment, id.0.to_be_bytes().to_vec()));
+        }
+        let mut participations = traces.participations(&candidates, limits::PERSON_ROWS_MAX);
+        participations.retain(|one| {
+            conversations
+                .iter()
+                .all(|row| row.id != one.message.id.conversation)
+        });
+        drop(candidates);
+        Self {
+            context,
+            subject,
+            handle,
+            rows,
+            found,
+            conversations,
+            participations,
+            recordings: Vec::new(),
+            zone: TimeZone::get(&subject.site.timezone).unwrap_or(TimeZone::UTC),
+        }
+    }
+
+    fn found_in<R: DeserializeOwned>(&self, table: Table) -> impl Iterator<Item = R> {
+        let found = self.found.iter().filter(move |(own, _)| *own == table);
+        found.filter_map(move |(_, key)| decode_row(&self.rows.get(table, key)?))
+    }
+
+    fn write(mut self, pipe: Pipe) -> io::Result<()> {
+        let mut file = ZipWriter::new_stream(BufWriter::with_capacity(64 << 10, pipe));
+        self.recordings = self.write_sounds(&mut file)?;
+        self.write_attachments(&mut file)?;
+        let made_at = self.context.now().rfc3339();
+        file.start_file("data.json", options())?;
+        write!(file, "{{\"made_at\":{}", json!(made_at))?;
+        for (name, _, _) in PARTS {
+            write!(file, ",\n\"{name}\":[")?;
+            let mut is_first = true;
+            self.each(name, &mut |one| {
+                file.write_all(if is_first { b"\n" } else { b",\n" })?;
+                is_first = false;
+                file.write_all(&serde_json::to_vec(&one)?)
+            })?;
+            file.write_all(b"]")?;
+        }
+        file.write_all(b"}\n")?;
+        file.start_file("index.html", options())?;
+        let mut page = Page::begin(&mut file, &self.zone, &made_at)?;
+        for (name, title, words) in PARTS {
+            page.begin_section(title, words)?;
+            let mut is_empty = true;
+            self.each(name, &mut |one| {
+                is_empty = false;
+                page.add_item(&one)
+            })?;
+            if is_empty {
+                page.write_empty()?;
+            }
+        }
+        page.finish()?;
+        file.finish()?.into_inner().flush()
+    }
+
+    /// Writes the sound of all recordings and messages, and returns what there is about each.
+    fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
+        let mut told = Vec::new();
+        let calls = self
+            .found_in::<RecordingRow>(Table::Recording)
+            .filter(|row| !row.is_message);
+        let voicemail = self
+            .found_in::<VoicemailRow>(Table::Message)
+            .filter(|row| may_hear(self.subject, &row.mailbox));
+        for id in calls.map(|row| row.id).chain(voicemail.map(|row| row.id)) {
+            let catalog = self.context.recordings();
+            let Some(row) = catalog.row(id) else { continue };
+            let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
+            let is_damaged = sound.as_mut().is_some_and(|sound| {
+                self.handle
+                    .block_on(sound.layout.mark_damage(&self.context.cluster, id));
+                sound.layout.damaged_ms() > 0
+            });
+            let name = sound.map(|sound| self.write_sound(file, id, sound));
+            let name = name.transpose()?;
+            let missing =
+                name.is_none()
+                    .then_some("the audio is currently unavailable")
+                    .or(is_damaged
+                        .then_some("parts of the audio are damaged, and replaced by silence"));
+            let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
+                let lines = transcript
+                    .utterances
+                    .iter()
+                    .map(|one| format!("{}: {}", one.speaker.as_str(), one.text));
+                lines.collect::<Vec<_>>()
+            });
+            told.push(json!({
+                "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
+                "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,
+                "answers": row.answers, "transcript": transcript, "comment": row.review.as_ref().map(|mark| &mark.text),
+            }));
+        }
+        Ok(told)
+    }
+
+    fn write_sound(&self, file: &mut Archived, id: RecordingId, sound: Wav) -> io::Result<String> {
+        let name = format!("sound/{id}.wav");
+        file.start_file(&name, options().compression_level(Some(1)))?;
+        let (reader, mut parts) = mpsc::channel(4);
+        let length = sound.file_size();
+        self.handle.spawn(sound.send((0, length), reader));
+        while let Some(Ok(bytes)) = parts.blocking_recv() {
+            file.write_all(&bytes)?;
+        }
+        Ok(name)
+    }
+
+    fn write_attachments(&self, archive: &mut Archived) -> io::Result<()> {
+        for row in self.found_in::<SmsPartsRow>(Table::SmsParts) {
+            for (number, part) in &row.parts {
+                let name = format!(
+                    "attachments/sms-{}-part-{number}-coding-{}.bin",
+                    row.id, part.coding
+                );
+                archive.start_file(name, options())?;
+                archive.write_all(&part.data)?;
+            }
+        }
+        let messages = self
+            .conversations
+            .iter()
+            .flat_map(|row| conversations::messages(&*self.rows, row));
+        let mut written = BTreeSet::new();
+        // Those of drafts, and uploads that were never sent, are in no message.
+        let stored = self
+            .found_in::<AttachmentRow>(Table::Attachment)
+            .map(|row| row.file);
+        for file in messages
+            .flat_map(|message| message.content.attachments)
+            .chain(
+                self.participations
+                    .iter()
+                    .filter(|one| one.is_author)
+                    .flat_map(|one| one.message.content.attachments.clone()),
+            )
+            .chain(stored)
+        {
+            if !written.insert(file.id) {
+                continue;
+            }
+            let path = conversations::path(&file);
+            let (path, bytes) = match self.handle.block_on(self.context.attachments.read(file.id)) {
+                Ok(Some(bytes)) => (path, bytes),
+                Ok(None) => continue,
+                Err(fault) => (
+                    format!("{path}.MISSING.txt"),
+                    fault.to_string().into_bytes(),
+                ),
+            };
+            archive.start_file(path, options())?;
+            archive.write_all(&bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Only the free text, which may be about the person. Ratings are the agent's personal data.
+    fn reviews(&self) -> impl Iterator<Item = Value> {
+        let cdrs = self.found_in::<CdrRow>(Table::Cdr);
+        let conversations = self
+            .conversations
+            .iter()
+            .map(|row| Contact::Conversation(row.id));
+        let contacts = cdrs.map(|cdr| Contact::Call(cdr.call)).chain(conversations);
+        contacts.flat_map(|contact| reviews_of(&*self.rows, contact)).map(|row| {
+            let texts = row.comments.iter().map(|one| &one.text)
+                .chain(row.evaluations.iter().map(|one| &one.feedback))
+                .chain(row.replies.iter().map(|one| &one.text));
+            let texts: Vec<&String> = texts.filter(|text| !text.is_empty()).collect();
+            json!({ "at": row.opened_at.rfc3339(), "contact": row.work.contact.to_string(), "comments": texts })
+        })
+    }
+
+    /// Gives everything in a part, one after the other.
+    fn each(&self, part: &str, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
+        let (rows, tenant) = (&*self.rows, &self.subject.tenant);
+        match (part, &self.subject.person.customer) {
+            ("recordings", _) => self.recordings.iter().cloned().try_for_each(give),
+            ("conversations", _) => self
+                .conversations
+                .iter()
+                .map(|row| conversations::describe(self.context, rows, row))
+                .chain(
+                    self.participations
+                        .iter()
+                        .map(conversations::describe_participation),
+                )
+                .try_for_each(give),
+            ("reviews", _) => self.reviews().try_for_each(give),
+            ("refused", _) => self
+                .found_in::<SpendingRow>(Table::Spending)
+                .flat_map(|row| row.hits)
+                .filter(|hit| self.subject.traces().matches_number(&hit.to))
+                .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
+            ("customer", Some(id)) => read_customer(rows, tenant, id)
+                .map_or(Ok(()), |card| give(value(&view::crm::customer(&card)))),
+            ("versions", Some(id)) => {
+                let versions = versions(rows, tenant, &HistorySubject::Customer(id.clone()));
+                let former = view::crm::history(&versions).into_iter().skip(1);
+                let all = former.chain(view::crm::merged_history(rows, tenant, id));
+                all.map(|one| value(&one)).try_for_each(give)
+            }
+            ("records", Some(id)) => self.records(id, give),
+            ("contacts", Some(id)) => self.contacts(id, give),
+            _ => self
+                .found
+                .iter()
+                .filter(|(table, _)| part_of(*table) == Some(part))
+                .filter_map(|(table, key)| self.told(*table, key))
+                .try_for_each(give),
+        }
+    }
+
+    /// The content of a row that was found; `None` if it is gone since.
+    fn told(&self, table: Table, key: &[u8]) -> Option<Value> {
+        let (rows, tenant) = (&*self.rows, &self.subject.tenant);
+        let stored = &rows.get(table, key)?;
+        Some(match table {
+            Table::Cdr => value(&view::call::cdr(key, &decode_row(stored)?)),
+            Table::Task => value(&view::outbound::tasks::task(&decode_row(stored)?)),
+            Table::OptOut => value(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
+            Table::Blocklist => value(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
+            Table::Event => value(&view::operations::event(
+                key,
+                self.subject.traces().disclosed_event(rows, key, stored)?,
+            )?),
+            Table::Case => {
+                let case: Case = decode_row(stored)?;
+                let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
+                let versions = versions(rows, tenant, &HistorySubject::Case(case.id));
+                told["versions"] = value(&view::crm::history(&versions));
+                told
+            }
+            Table::Attachment => {
+                let row: AttachmentRow = decode_row(stored)?;
+                json!({
+                    "at": row.at.rfc3339(), "kind": "attachment", "name": row.file.name,
+                    "file": conversations::path(&row.file),
+                })
+            }
+            Table::Audit => {
+                let row: AuditRow = decode_row(stored)?;
+                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused, "reason": row.reason })
+            }
+            Table::Message => {
+                let row: VoicemailRow = decode_row(stored)?;
+                let missing = (!may_hear(self.subject, &row.mailbox))
+                    .then_some("only an administrator can export the audio");
+                json!({
+                    "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
+                    "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
+                    "missing": missing, "display_name": row.from.display,
+                })
+            }
+            Table::Callback => {
+                let row: CallbackRow = decode_row(stored)?;
+                json!({
+                    "at": row.taken_at.rfc3339(), "kind": "call back", "queue": row.queue, "from": row.from.number,
+                    "call_data": row.data.variables, "display_name": row.from.display,
+                })
+            }
+            Table::Unreached => {
+                let row: AbandonedCallerRow = decode_row(stored)?;
+                json!({
+                    "at": row.last_at.rfc3339(), "kind": "reached nobody", "queue": row.queue, "from": row.from.number,
+                    "times": row.times, "display_name": row.from.display,
+                })
+            }
+            Table::Place => {
+                let row: SavedPositionRow = decode_row(stored)?;
+                json!({
+                    "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
+                    "until": row.until.rfc3339(),
+                })
+            }
+            Table::Job => {
+                let mut row: JobRow = decode_row(stored)?;
+                if let Some(event) = &mut row.event {
+                    event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
+                }
+                Some(self.erasable_texts(table, key, &encode_row(&row)))
+                    .filter(|entry| entry["data"] != json!([]))?
+            }
+            Table::DeadLetter => {
+                let mut row: DeadLetterRow = decode_row(stored)?;
+                if let Delivery::Event { event, .. } = &mut row.delivery {
+                    event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
+                }
+                Some(self.erasable_texts(table, key, &encode_row(&row)))
+                    .filter(|entry| entry["data"] != json!([]))?
+            }
+            _ => self.erasable_texts(table, key, stored),
+        })
+    }
+
+    /// For a table without a view: the texts that an erasure would remove, and nothing about others.
+    fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
+        let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
+        let erased = match self
+            .subject
+            .traces()
+            .action_for(&*self.rows, table, key, stored)
+        {
+            ErasureAction::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
+            ErasureAction::Stays if is_mention => BTreeSet::new(),
+            ErasureAction::Stays | ErasureAction::Goes | ErasureAction::Becomes(_) => texts(stored),
+        };
+        let data: Value = erased
+            .into_iter()
+            .map(|(field, text)| json!({ field: text }))
+            .collect();
+        json!({ "kind": table.name(), "data": data })
+    }
+
+    fn records(
+        &self,
+        customer: &CustomerId,
+        give: &mut dyn FnMut(Value) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (rows, tenant) = (&*self.rows, &self.subject.tenant);
+        for kind in self.subject.site.kinds().into_keys() {
+            let mut last: Option<Record> = None;
+            loop {
+                let most = limits::PAGE_DEFAULT;
+                let page = records_of(rows, tenant, customer, kind, last.as_ref(), most);
+                for record in &page {
+                    let of = HistorySubject::Record(kind.clone(), record.content.id.clone());
+                    let mut told = value(&view::crm::record(record));
+                    told["versions"] = value(&view::crm::history(&versions(rows, tenant, &of)));
+                    give(told)?;
+                }
+                match page.into_iter().next_back() {
+                    Some(end) => last = Some(end),
+                    None => break,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn contacts(
+        &self,
+        customer: &CustomerId,
+        give: &mut dyn FnMut(Value) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let timeline = keys::timeline(&self.subject.tenant, customer);
+        let (rows, traces) = (&*self.rows, self.subject.traces());
+        for (key, row) in scan_all(rows, Table::Interaction, timeline.clone(), None) {
+            // The timeline also has third parties' conversations about the customer.
+            if let Some(contact) = decode_row::<Interaction>(&row)
+                && read::conversation(rows, contact.id)
+                    .is_none_or(|row| traces.owns(rows, &CONVERSATION, &row))
+            {
+                give(value(&view::crm::interaction(
+                    key.get(timeline.len()..).unwrap_or_default(),
+                    &contact,
+                )))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_model::crm::DataSubject;
+    use strowger_model::site::{MailboxSpec, Site};
+
+    use super::*;
+
+    #[test]
+    fn messages_for_an_extension_are_private() {
+        let owners = [
+            MailboxOwner::Extension("1002".into()),
+            MailboxOwner::Queue("main".into()),
+        ];
+        let mut site = Site::default();
+        site.mailboxes.all.extend(
+            owners
+                .clone()
+                .map(|owner| (owner.mailbox(), MailboxSpec::for_owner(owner))),
+        );
+        let site = Arc::new(site);
+        for hears_all in [true, false] {
+            let subject = Subject {
+                tenant: "t".into(),
+                site: Arc::clone(&site),
+                person: DataSubject::default(),
+                hears_all,
+            };
+            assert_eq!(
+                owners
+                    .each_ref()
+                    .map(|owner| may_hear(&subject, &owner.mailbox())),
+                [hears_all, true]
+            );
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! The retry policy and the circuit breaker, without I/O. Times count from the start of the runner.
+//!
+//! A job pays for an unclassified error only once another job has succeeded since it first failed. An outage therefore
+//! spends no attempts, including those made before the breaker opened.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use strowger_platform::failure::redact;
+
+use crate::jobs::{Failure, Job, Outcome, Scope, Verdict, limits};
+
+/// A finished attempt.
+pub(crate) struct Report {
+    pub job: Job,
+    pub started: Duration,
+    pub is_claimed: bool,
+    pub result: Result<Outcome, Failure>,
+}
+
+#[derive(Default)]
+pub(crate) struct Policy {
+    outage: Outage,
+    streaks: Streaks,
+    /// When the latest successful attempt began.
+    last_success: Option<Duration>,
+    suspects: BTreeMap<String, Suspect>,
+}
+
+/// What has gone wrong since the provider last worked.
+#[derive(Default)]
+struct Outage {
+    /// When the breaker opened, and when the next probe is due.
+    open: Option<(Duration, Duration)>,
+    probes: u32,
+    streak: BTreeSet<String>,
+    failures: usize,
+    alarm: Option<String>,
+}
+
+/// Errors since the last success that leave no job due, and so must outlast an idle queue.
+#[derive(Default)]
+struct Streaks {
+    /// Jobs that ended unknown.
+    losses: usize,
+    last_loss: Duration,
+    deferrals: usize,
+    rejections: usize,
+}
+
+/// A job with errors that may be the provider's.
+#[derive(Clone, Copy, Default)]
+struct Suspect {
+    since: Duration,
+    unproven: u32,
+    proven: u32,
+}
+
+impl Policy {
+    /// While the breaker is open: when the next probe is due.
+    pub fn probe_at(&self) -> Option<Duration> {
+        self.outage.open.map(|(_, due)| due)
+    }
+
+    /// The provider's redacted error, once it deserves an alarm.
+    pub fn alarm(&self) -> Option<&str> {
+        self.outage.alarm.as_deref()
+    }
+
+    pub fn raise_alarm(&mut self, error: &str) {
+        self.outage.alarm = Some(redact(error));
+    }
+
+    pub fn probe_now(&mut self) {
+        self.outage.open = self.outage.open.map(|(since, _)| (since, since));
+    }
+
+    pub fn close(&mut self) {
+        (self.outage, self.streaks) = (Outage::default(), Streaks::default());
+    }
+
+    /// Closes the breaker without a delivery. If unknown outcomes hold it open, returns for how much longer.
+    pub fn try_close(&mut self, now: Duration) -> Option<Duration> {
+        let left = (self.streaks.last_loss + limits::LOSS_MEMORY).saturating_sub(now);
+        if left.is_zero() {
+            self.streaks.losses = 0;
+        }
+        if self.streaks.losses >= limits::STREAK {
+            return Some(left);
+        }
+        self.outage = Outage::default();
+        None
+    }
+
+    /// The provider has accepted a job or a part of it. Requests from before a pause do not end it.
+    pub fn on_success(&mut self, item: &str, started: Duration) {
+        self.suspects.remove(item);
+        self.last_success = self.last_success.max(Some(started));
+        if self.outage.open.is_none() || self.is_probe(started) {
+            self.close();
+        }
+    }
+
+    /// Opens the breaker, or keeps it open.
+    pub fn trip(&mut self, started: Duration, now: Duration, failure: &Failure) {
+        self.outage.probes += u32::from(self.is_probe(started));
+        let pause = requested_delay(failure).unwrap_or(limits::PROBE.delay(self.outage.probes));
+        let (since, due) = self.outage.open.unwrap_or((now, now));
+        self.outage.open = Some((since, due.max(now + pause)));
+        if self.outage.probes > 0 || pause >= limits::ALARM_PAUSE {
+            self.raise_alarm(&failure.message);
+        }
+    }
+
+    pub fn judge(&mut self, report: &Report, now: Duration, random: u32) -> Verdict {
+        let verdict = match &report.result {
+            Ok(Outcome::Delivered) => {
+                self.on_success(&report.job.item, report.started);
+                Verdict::Done
+            }
+            Ok(Outcome::Obsolete | Outcome::Unconfirmed) => Verdict::Done,
+            Ok(Outcome::Postponed(after)) => Verdict::Retry {
+                after: *after,
+                error: String::new(),
+                is_spent: false,
+            },
+            Err(failure) if matches!(failure.scope, Scope::Permanent | Scope::Temporary) => {
+                // Before the claim, a temporary error is a local one.
+                let is_deferral = failure.scope == Scope::Temporary && report.is_claimed;
+                self.streaks.deferrals += usize::from(is_deferral && report.job.attempts == 0);
+                self.streaks.rejections += usize::from(failure.is_generic);
+                if is_deferral && self.streaks.deferrals >= limits::DEFERRAL_STREAK
+                    || failure.is_generic && self.streaks.rejections >= limits::REJECTION_STREAK
+                {
+                    self.trip(report.started, now, failure);
+                } else if self.is_probe(report.started) {
+                    self.try_close(now);
+                }
+                charge(&report.job, failure, random)
+            }
+            Err(failure) => self.judge_suspect(report, failure, now, random),
+        };
+        if !matches!(verdict, Verdict::Retry { .. }) {
+            self.suspects.remove(&report.job.item);
+        }
+        verdict
+    }
+
+    /// The job's error, if only another job of its lane can show whose fault it is.
+    pub fn unexplained_error(&self, report: &Report) -> Option<String> {
+        let (failure, suspect) = (
+            report.result.as_ref().err()?,
+            self.suspects.get(&report.job.item)?,
+        );
+        let is_unexplained = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
+        // During an outage trials are rare, because a recovery just before one would fail a good job.
+        let is_due = suspect.unproven >= limits::OVERTAKE_AFTER
+            && (self.outage.open.is_none()
+                || suspect.unproven.is_multiple_of(limits::OVERTAKE_AFTER));
+        (is_unexplained && is_due && self.last_success < Some(suspect.since))
+            .then(|| failure.message.clone())
+    }
+
+    fn judge_suspect(
+        &mut self,
+        report: &Report,
+        failure: &Failure,
+        now: Duration,
+        random: u32,
+    ) -> Verdict {
+        let (item, was_open) = (&report.job.item, self.outage.open.is_some());
+        let before = self.suspects.remove(item).unwrap_or(Suspect {
+            since: now,
+            ..Suspect::default()
+        });
+        let is_proven = !was_open && self.last_success >= Some(before.since);
+        let age = now.saturating_sub(before.since);
+        let is_providers = failure.scope == Scope::Provider;
+        if self.suspects.len() >= limits::WINDOW {
+            self.suspects.pop_last();
+        }
+        let suspect = Suspect {
+            unproven: before.unproven + u32::from(!is_proven && !is_providers),
+            proven: before.proven + u32::from(is_proven),
+            ..before
+        };
+        self.suspects.insert(item.clone(), suspect);
+        if !is_proven && !was_open {
+            self.outage.streak.insert(item.clone());
+            self.outage.failures += 1;
+            if self.outage.failures >= limits::STREAK {
+                self.raise_alarm(&failure.message);
+            }
+        }
+        if is_providers || was_open || self.outage.streak.len() >= limits::STREAK {
+            self.trip(report.started, now, failure);
+        }
+        if failure.scope == Scope::UnknownOutcome && report.is_claimed {
+            self.on_loss(now, failure);
+            Verdict::Unknown(failure.message.clone())
+        } else if is_proven && failure.scope == Scope::UnclassifiedTemporary {
+            charge(&report.job, failure, random)
+        } else if is_proven && !is_providers && suspect.proven >= limits::POISON_FAILURES
+            || matches!(
+                failure.scope,
+                Scope::Unclassified | Scope::UnclassifiedTemporary
+            ) && self.outage.open.is_none()
+                && suspect.unproven >= limits::UNPROVEN_FAILURES
+        {
+            Verdict::Failed(failure.message.clone())
+        } else if is_proven {
+            retry(failure, limits::RETRY.delay(before.proven), !is_providers)
+        } else if self.outage.open.is_some() {
+            Verdict::Retry {
+                after: Duration::ZERO,
+                error: failure.message.clone(),
+                is_spent: false,
+            }
+        } else {
+            let slowed = (age / 10).min(limits::UNPROVEN_DELAY_MAX);
+            retry(
+                failure,
+                limits::PROBE.delay(before.unproven).max(slowed),
+                false,
+            )
+        }
+    }
+
+    fn on_loss(&mut self, now: Duration, failure: &Failure) {
+        self.streaks.losses += 1;
+        self.streaks.last_loss = now;
+        if let Some(probes) = self.streaks.losses.checked_sub(limits::STREAK) {
+            let pause = limits::LOSS_PROBE.delay(u32::try_from(probes).unwrap_or(u32::MAX));
+            let (since, due) = self.outage.open.unwrap_or((now, now));
+            self.outage.open = Some((since, due.max(now + pause)));
+            self.raise_alarm(&failure.message);
+        }
+    }
+
+    fn is_probe(&self, started: Duration) -> bool {
+        self.outage.open.is_some_and(|(since, _)| started >= since)
+    }
+}
+
+/// `Retry-After: 0` would make a busy loop.
+fn requested_delay(failure: &Failure) -> Option<Duration> {
+    failure.retry_after.filter(|delay| !delay.is_zero())
+}
+
+/// The verdict on a job that is itself at fault.
+fn charge(job: &Job, failure: &Failure, random: u32) -> Verdict {
+    if failure.scope == Scope::Permanent || job.attempts >= limits::ATTEMPTS - 1 {
+        Verdict::Failed(failure.message.clone())
+    } else {
+        retry(failure, limits::RETRY.jittered(job.attempts, random), true)
+    }
+}
+
+fn retry(failure: &Failure, backoff: Duration, is_spent: bool) -> Verdict {
+    Verdict::Retry {
+        after: requested_delay(failure).unwrap_or(backoff),
+        error: failure.message.clone(),
+        is_spent,
+    }
+}

@@ -1,0 +1,173 @@
+//! The oldest jobs of a queue, and which of them may start. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::jobs::{Job, Verdict, limits};
+
+#[derive(Default)]
+pub(crate) struct Window {
+    concurrency: usize,
+    is_totally_ordered: bool,
+    entries: BTreeMap<String, Entry>,
+    /// The lanes of the jobs that are running or being settled.
+    busy: BTreeMap<String, Option<u64>>,
+    overtaking: Option<Overtaking>,
+    probes: u32,
+}
+
+struct Entry {
+    job: Job,
+    lane: Option<u64>,
+    due: Duration,
+    starts: u32,
+}
+
+/// A job that is tried ahead of the failing head of its lane.
+struct Overtaking {
+    item: String,
+    passed: Vec<String>,
+    error: String,
+}
+
+impl Window {
+    pub fn new(concurrency: usize, is_totally_ordered: bool) -> Self {
+        Self {
+            concurrency: concurrency.max(1),
+            is_totally_ordered,
+            ..Self::default()
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub fn holds(&self, item: &str) -> bool {
+        self.entries.contains_key(item)
+    }
+
+    pub fn admit(&mut self, job: Job, due: Duration) {
+        let lane = if self.is_totally_ordered {
+            Some(0)
+        } else {
+            job.lane
+        };
+        self.entries.entry(job.item.clone()).or_insert(Entry {
+            job,
+            lane,
+            due,
+            starts: 0,
+        });
+    }
+
+    pub fn clear_delays(&mut self) {
+        self.entries
+            .values_mut()
+            .for_each(|entry| entry.due = Duration::ZERO);
+    }
+
+    /// When the next delay ends.
+    pub fn next_due(&self, now: Duration) -> Option<Duration> {
+        self.entries
+            .values()
+            .map(|entry| entry.due)
+            .filter(|due| *due > now)
+            .min()
+    }
+
+    /// How many jobs may start. `probe_at` is set while the breaker is open.
+    pub fn free_slots(&self, now: Duration, probe_at: Option<Duration>) -> usize {
+        probe_at
+            .map_or(self.concurrency, |due| usize::from(due <= now))
+            .saturating_sub(self.busy.len())
+    }
+
+    /// Takes the jobs that may start now.
+    pub fn start(&mut self, now: Duration, probe_at: Option<Duration>) -> Vec<Job> {
+        let slots = self.free_slots(now, probe_at);
+        let mut lanes: BTreeSet<u64> = self.busy.values().flatten().copied().collect();
+        let ready = self.entries.values().filter(|entry| {
+            entry.lane.is_none_or(|lane| lanes.insert(lane))
+                && entry.due <= now
+                && !self.busy.contains_key(&entry.job.item)
+        });
+        let chosen: Vec<&Entry> = if probe_at.is_none() || slots == 0 {
+            ready.take(slots).collect()
+        } else if self.probes.is_multiple_of(2) {
+            Vec::from_iter(ready.min_by_key(|entry| entry.starts))
+        } else {
+            // Probes rotate, and alternate between both ends, because bad items come in runs.
+            Vec::from_iter(ready.max_by_key(|entry| std::cmp::Reverse(entry.starts)))
+        };
+        let items: Vec<String> = chosen.iter().map(|entry| entry.job.item.clone()).collect();
+        self.probes = probe_at.map_or(0, |_| self.probes + u32::from(!items.is_empty()));
+        items.iter().filter_map(|item| self.occupy(item)).collect()
+    }
+
+    /// Takes a job from behind `head`, which has just failed, for a trial.
+    pub fn overtake(&mut self, head: &str, error: String) -> Option<Job> {
+        let lane = self
+            .entries
+            .get(head)?
+            .lane
+            .filter(|_| self.overtaking.is_none())?;
+        let members: Vec<&Entry> = self
+            .entries
+            .values()
+            .filter(|entry| entry.lane == Some(lane))
+            .take(limits::STREAK + 1)
+            .collect();
+        let (_, behind) = members
+            .split_first()
+            .filter(|(first, _)| first.job.item == head)?;
+        let item = behind
+            .iter()
+            .min_by_key(|entry| entry.starts)?
+            .job
+            .item
+            .clone();
+        let passed = members
+            .iter()
+            .map(|entry| entry.job.item.clone())
+            .take_while(|own| *own != item)
+            .collect();
+        let job = self.occupy(&item);
+        self.overtaking = Some(Overtaking {
+            item,
+            passed,
+            error,
+        });
+        job
+    }
+
+    /// Ends the trial of `item`, if it is one. If it succeeded, the jobs that it passed fail, to keep the order.
+    pub fn overtaken(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
+        let Some(trial) = self
+            .overtaking
+            .take_if(|trial| trial.item == item)
+            .filter(|_| is_delivered)
+        else {
+            return Vec::new();
+        };
+        let jobs = trial.passed.iter().filter_map(|item| self.occupy(item));
+        jobs.map(|job| (job, Verdict::Failed(trial.error.clone())))
+            .collect()
+    }
+
+    /// Frees the slot of a settled job, which stays only if it is due again.
+    pub fn release(&mut self, job: Job, due: Option<Duration>) {
+        self.busy.remove(&job.item);
+        match due.zip(self.entries.get_mut(&job.item)) {
+            Some((due, entry)) => (entry.job, entry.due) = (job, due),
+            None => drop(self.entries.remove(&job.item)),
+        }
+    }
+
+    fn occupy(&mut self, item: &str) -> Option<Job> {
+        let entry = self.entries.get_mut(item)?;
+        entry.starts += 1;
+        self.busy.insert(item.to_owned(), entry.lane);
+        Some(entry.job.clone())
+    }
+}

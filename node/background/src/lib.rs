@@ -1,0 +1,12 @@
+//! The work that a node does beside calls and requests. [`jobs`] is the durable runner, [`delivery`] sends e-mail and
+//! signed HTTP posts, and each other module has the jobs or connectors of one domain.
+
+pub mod channels;
+pub mod crm;
+pub mod delivery;
+pub mod gdpr;
+pub mod jobs;
+pub mod notifications;
+pub mod outbound;
+pub mod reporting;
+pub mod transcription;

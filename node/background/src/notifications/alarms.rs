@@ -1,0 +1,109 @@
+//! Alarm notifications by e-mail.
+//!
+//! The leader sends them; without quorum, every surviving node does. Nothing is committed, so that they
+//! work when the log does not. A new leader therefore reports the active alarms again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strowger_api::Alarm;
+use strowger_platform::config::MailConfig;
+use strowger_platform::failure::Backoff;
+use strowger_platform::fault::code;
+use strowger_service::NodeContext;
+use strowger_service::security::access_scope::AccessScope;
+
+use crate::delivery::email::{OutboundEmail, SmtpSender};
+use crate::delivery::smtp::is_partial;
+use crate::notifications::limits;
+
+/// The key of the alarm that notifications cannot be sent.
+const FAILURE: &str = "alarm mail";
+/// Alarm e-mail is not a job, because it must work without quorum.
+const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
+
+/// Alarms by code, severity and start. The text is no part of the key, because it has live figures.
+type Alarms = BTreeMap<(String, String, String), Alarm>;
+
+/// Sends one message for all alarms that were raised or cleared since the last one.
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let mail = mail.filter(|mail| !mail.alarms_to.is_empty());
+    let Some((way, mail)) = mail.and_then(|mail| Some((SmtpSender::from_config(&mail)?, mail)))
+    else {
+        return;
+    };
+    let (mut reported, mut failures) = (Alarms::new(), 0);
+    let mut was_partial = false;
+    loop {
+        tokio::time::sleep(limits::ALARM_GONE).await;
+        let key = |alarm: &Alarm| {
+            (
+                alarm.code.clone(),
+                alarm.severity.clone(),
+                alarm.since_at.clone(),
+            )
+        };
+        let active = context.alarms(&AccessScope::Everything).into_iter();
+        let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
+        active.retain(|key, alarm| alarm.acknowledged_by.is_none() || reported.contains_key(key));
+        if context.cluster.leader() != Some(context.cluster.node()) && !context.is_partitioned() {
+            // A follower only reports the end of what it has reported itself.
+            active.retain(|key, _| reported.contains_key(key));
+        }
+        if let Some((summary, text)) = describe_changes(&reported, &active) {
+            let (name, node) = (context.cluster.name(), context.cluster.node());
+            let letter = OutboundEmail {
+                to: &mail.alarms_to,
+                id: format!("alarm.{node}.{}", context.now().0),
+                subject: format!("[{name}, node {node}] {summary}"),
+                text,
+            };
+            let result = way.send(letter, Vec::new()).await;
+            was_partial = result.as_ref().is_err_and(is_partial);
+            if let Err(why) = result {
+                let what = format!("cannot send alarm notifications: {}", why.redacted());
+                let next = "check [mail] in the node file, and the mail server";
+                context
+                    .conditions
+                    .warning(code::MAIL_REFUSED, FAILURE, what, next);
+                if !was_partial {
+                    tokio::time::sleep(BACKOFF.delay(failures)).await;
+                    failures += 1;
+                    continue;
+                }
+            }
+        }
+        if !was_partial {
+            context.conditions.clear(code::MAIL_REFUSED, FAILURE);
+        }
+        (reported, failures) = (active, 0);
+    }
+}
+
+/// The subject and the body; `None` if nothing has changed.
+fn describe_changes(reported: &Alarms, active: &Alarms) -> Option<(String, String)> {
+    let (mut summary, mut text) = (Vec::new(), String::new());
+    for (_, alarm) in active.iter().filter(|(key, _)| !reported.contains_key(key)) {
+        let Alarm {
+            code,
+            severity,
+            what,
+            since_at,
+            next,
+            ..
+        } = alarm;
+        summary.push(format!("{code} {severity}"));
+        text += &format!("{code} {severity} since {since_at}\n{what}\nWhat to do: {next}\n\n");
+    }
+    let is_active = |old: &Alarm| {
+        active
+            .values()
+            .any(|new| (&new.code, &new.since_at) == (&old.code, &old.since_at))
+    };
+    for alarm in reported.values().filter(|alarm| !is_active(alarm)) {
+        summary.push(format!("{} cleared", alarm.code));
+        text += &format!("{} cleared\n{}\n\n", alarm.code, alarm.what);
+    }
+    summary.dedup();
+    (!summary.is_empty()).then(|| (summary.join(", "), text))
+}

@@ -1,0 +1,263 @@
+//! Campaigns that stand still: customers are due and may be called, and for half an hour nobody has begun a call.
+//! That is an alarm, since somebody may have been promised a call.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use strowger_model::ids::{CampaignName, HoursName};
+use strowger_model::limits::TASKS_LOOKED_AT;
+use strowger_model::outbound::calling_hours::next_opening_in;
+use strowger_model::outbound::list::read_lists;
+use strowger_model::outbound::task::{keys, read_task};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_platform::fault::code;
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::is_active_leader;
+use strowger_service::view::outbound::stalled_campaign::{StallReason, stall_reason};
+use tokio::time::MissedTickBehavior;
+
+use super::sites;
+use crate::outbound::limits;
+
+/// A campaign with customers who are due, for which nobody calls at the moment.
+#[derive(Clone, Debug)]
+struct Idle {
+    name: CampaignName,
+    /// Calls that were begun today.
+    calls: u32,
+    /// `None` if an agent could call.
+    why: Option<StallReason>,
+    /// Those of its hours that are open.
+    hours: Vec<HoursName>,
+}
+
+/// Since when campaigns are idle, each with the calls that it had then.
+#[derive(Default)]
+struct Quiet(BTreeMap<CampaignName, (u32, TimeMs)>);
+
+impl Quiet {
+    /// Notes which campaigns are idle now. Returns those that have been so for long, without a call in between.
+    fn note<'i>(&mut self, idle: &'i [Idle], now: TimeMs) -> Vec<&'i Idle> {
+        let is_same = |name: &CampaignName, calls: u32| {
+            let mut idle = idle.iter();
+            idle.any(|one| one.name == *name && one.calls == calls)
+        };
+        self.0.retain(|name, (calls, _)| is_same(name, *calls));
+        let mut late = Vec::new();
+        for one in idle {
+            let known = self.0.entry(one.name.clone()).or_insert((one.calls, now));
+            if now.since(known.1) >= limits::CAMPAIGN_IDLE_MS {
+                late.push(one);
+            }
+        }
+        late
+    }
+}
+
+/// Raises the alarm for campaigns that stand still, for ever, as long as this node leads.
+pub(super) async fn watch(context: &NodeContext) {
+    let (mut quiet, mut told) = (Quiet::default(), BTreeSet::<CampaignName>::new());
+    let mut every = tokio::time::interval(limits::CAMPAIGN_IDLE_LOOK);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        if told.is_empty() {
+            context
+                .until_configured(|site| !site.records.campaigns.is_empty())
+                .await;
+        }
+        every.tick().await;
+        let mut idle = Vec::new();
+        if is_active_leader(context) {
+            for site in sites(context) {
+                idle.extend(idle_now(context, &site).await);
+            }
+        }
+        let late = quiet.note(&idle, context.now());
+        let names: BTreeSet<CampaignName> = late.iter().map(|one| one.name.clone()).collect();
+        for over in told.difference(&names) {
+            context.conditions.clear(code::CAMPAIGN_IDLE, over.as_str());
+        }
+        for one in late {
+            tell(context, one);
+        }
+        told = names;
+    }
+}
+
+fn tell(context: &NodeContext, idle: &Idle) {
+    let name = idle.name.as_str();
+    let blocked = sites(context)
+        .iter()
+        .find_map(|site| context.state.read().campaign_blocked_by(site, &idle.name));
+    let why = match (blocked.as_deref(), idle.why) {
+        (Some(limit), _) => limit,
+        (None, Some(why)) => why.description(),
+        (None, None) => "agents are Ready but are not requesting tasks",
+    };
+    let what = format!(
+        "campaign {name} is stalled: tasks are due, but none was dialled for 30 minutes: {why}"
+    );
+    let next =
+        "run `strowger explain` with this code; `strowger campaign pause` pauses the campaign";
+    let conditions = &context.conditions;
+    conditions.warning(code::CAMPAIGN_IDLE, name, what, next);
+}
+
+/// The campaigns of a site that are idle at the moment.
+async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
+    let now = context.now();
+    let found: Vec<Idle> = {
+        let state = context.state.read();
+        let today = site.tariff.periods(now).day;
+        let campaigns = site.records.campaigns.iter();
+        let idle = campaigns.filter_map(|(name, spec)| {
+            let row = state.campaigns.get(&(site.tenant.clone(), name.clone()))?;
+            let waits = row.counts.dialling == 0 && row.counts.remaining() > 0;
+            let open = spec.all_hours();
+            let open = open.filter(|hours| state.is_open(&site.tenant, hours));
+            (waits && state.is_campaign_active(site, name, spec)).then(|| Idle {
+                name: name.clone(),
+                calls: row.calls_on(today),
+                why: stall_reason(&state, site, (name, spec)),
+                hours: open.cloned().collect(),
+            })
+        });
+        idle.collect()
+    };
+    if found.is_empty() {
+        return found;
+    }
+    let (rows, site) = (context.cluster.rows(), Arc::clone(site));
+    let looking = strowger_supervisor::blocking(move || {
+        let is_due = |one: &Idle| has_due(&*rows, &site, one, now);
+        found.into_iter().filter(is_due).collect::<Vec<_>>()
+    });
+    looking.await
+}
+
+/// True if a customer of a campaign is due who may be called now. Others live where it is night: they stay at the
+/// beginning of the list until an agent asks for the next one, and are no reason for an alarm.
+fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
+    let Some(spec) = site.campaign(&idle.name) else {
+        return false;
+    };
+    let list = keys::waiting(&site.tenant, &idle.name);
+    let waiting = rows.scan(Table::TaskIndex, &list, None, TASKS_LOOKED_AT);
+    let is_due = |key: &[u8]| keys::time_of(key).is_some_and(|due| due <= now);
+    let due = waiting.iter().take_while(|(key, _)| is_due(key));
+    let lists = read_lists(rows, &site.tenant, &idle.name);
+    let lanes = lists
+        .iter()
+        .filter(|list| list.is_active(now))
+        .flat_map(|list| &list.lanes);
+    let mut tasks = due
+        .filter_map(|(key, _)| keys::id_of(key))
+        .chain(lanes.filter(|lane| lane.due <= now).map(|lane| lane.head))
+        .filter_map(|id| read_task(rows, &site.tenant, id));
+    tasks.any(|task| {
+        let schedule = site
+            .hours
+            .get(&spec.hours)
+            .filter(|_| spec.dialer.local_hours);
+        if schedule
+            .and_then(|hours| next_opening_in(hours, &task.lead.time_zones, now))
+            .is_some_and(|opens| opens > now)
+        {
+            return false;
+        }
+        let is_local = spec.dialer.local_hours && spec.international_hours(task.number).is_none();
+        let hours = site.hours.get(&spec.hours).filter(|_| is_local);
+        match hours.and_then(|hours| {
+            site.records
+                .callee_zones
+                .next_opening(hours, task.number, now)
+        }) {
+            Some(opens) => opens == now,
+            None => idle.hours.contains(spec.hours_of(task.number)),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use strowger_model::encoding::encode;
+    use strowger_model::ids::TaskId;
+    use strowger_model::ports::Row;
+    use strowger_model::site::CampaignSpec;
+
+    use super::*;
+
+    /// The only task of a campaign: to call a number in New York from a time on.
+    struct OneTask(u64);
+
+    impl RowsRead for OneTask {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            Some(encode(&json!({
+                "id": 1, "tenant": "t", "campaign": "check", "number": 12_125_550_123_u64,
+                "due": self.0, "made_at": 0, "changed_at": 0,
+            })))
+        }
+
+        fn scan(&self, table: Table, list: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+            if table != Table::TaskIndex {
+                return Vec::new();
+            }
+            let key = keys::by_time(list.to_vec(), TimeMs(self.0), TaskId(1));
+            vec![(key, Vec::new())]
+        }
+    }
+
+    #[test]
+    fn customer_is_due_only_while_the_own_hours_are_open() {
+        let spec = CampaignSpec {
+            hours: "berlin".into(),
+            abroad: [("+1".to_owned(), "new-york".into())].into(),
+            ..CampaignSpec::default()
+        };
+        let mut site = Site::default();
+        site.records.campaigns.insert("check".into(), spec);
+        for (open, due, is_due) in [
+            ("new-york", 5, true),
+            ("new-york", 6, false),
+            ("berlin", 5, false),
+        ] {
+            let idle = Idle {
+                name: "check".into(),
+                calls: 0,
+                why: None,
+                hours: vec![open.into()],
+            };
+            let found = has_due(&OneTask(due), &site, &idle, TimeMs(5));
+            assert_eq!(found, is_due, "{open} {due}");
+        }
+    }
+
+    #[test]
+    fn campaign_is_late_once_it_had_no_call_for_long() {
+        let mut quiet = Quiet::default();
+        let idle = |calls: u32| {
+            vec![Idle {
+                name: "check".into(),
+                calls,
+                why: None,
+                hours: Vec::new(),
+            }]
+        };
+        let start = TimeMs(1_000);
+        let mut is_late = |idle: Vec<Idle>, after: u64| {
+            let late = quiet.note(&idle, start.plus(after));
+            !late.is_empty()
+        };
+        let long = limits::CAMPAIGN_IDLE_MS;
+        assert!(!is_late(idle(3), 0));
+        assert!(!is_late(idle(3), long - 1));
+        assert!(is_late(idle(3), long));
+        assert!(!is_late(idle(4), long + 1), "somebody has called");
+        assert!(!is_late(Vec::new(), long + 2), "its hours have closed");
+        assert!(!is_late(idle(4), 2 * long + 1), "it is idle anew");
+        assert!(is_late(idle(4), 3 * long + 1));
+    }
+}

@@ -1,0 +1,58 @@
+//! The report's schedule adherence table.
+
+use strowger_formats::document::{Cell, Section, Table};
+use strowger_model::statistics::tally::permille;
+use strowger_service::acd::planning::Planner;
+
+use super::Report;
+use crate::reporting::format::{duration, percent, translator};
+
+impl Report<'_> {
+    pub(super) fn adherence_section(&self) -> Result<Option<Section>, String> {
+        let t = translator(self.request.language);
+        let mut agents = Planner::new(self.context, &self.request.scope)
+            .map(|planner| planner.scheduled_in(self.request.period))
+            .and_then(|planner| planner.adherence(self.request.period))
+            .map_err(|refused| refused.0.what)?;
+        agents.retain(|one| one.scheduled_ms > 0 && self.has_agent(&one.agent));
+        let row = |label: &str, [scheduled, adherent, worked]: [u64; 3]| {
+            vec![
+                Cell::new(label),
+                duration(scheduled),
+                duration(scheduled - adherent),
+                duration(worked - adherent),
+                percent(permille(adherent, scheduled)),
+                percent((worked * 1_000 + scheduled / 2).checked_div(scheduled)),
+            ]
+        };
+        let (mut rows, mut total) = (Vec::new(), [0_u64; 3]);
+        for one in &agents {
+            let times = [one.scheduled_ms, one.adherent_ms, one.worked_ms];
+            total = std::array::from_fn(|index| total[index] + times[index]);
+            let label = one
+                .name
+                .as_ref()
+                .map(|name| format!("{name} ({})", one.agent));
+            rows.push(row(label.as_deref().unwrap_or(&one.agent), times));
+        }
+        if rows.len() > 1 {
+            rows.push(row(t("Total", "合计"), total));
+        }
+        let heads = [
+            t("Agent", "坐席"),
+            t("Scheduled", "排班时长"),
+            t("Not worked", "缺岗"),
+            t("Unscheduled work", "班外工作"),
+            t("Adherence", "遵时率"),
+            t("Conformance", "工时达成率"),
+        ];
+        let note = t(
+            "Adherence is the share of scheduled call time that was worked. Conformance also counts work at other times.",
+            "遵时率是排班接听时间内实际工作的比例；工时达成率另计入班外工作。",
+        );
+        Ok(Section::from_table(
+            Table::new(t("Schedule adherence", "排班遵时"), &heads, rows),
+            note,
+        ))
+    }
+}

@@ -1,0 +1,105 @@
+//! The report's quality scores, by queue, agent and criterion.
+
+use strowger_analytics::statistics::format_time;
+use strowger_analytics::statistics::quality::totals_by_group;
+use strowger_api::ops::ScoresBy;
+use strowger_formats::document::{Cell, Section, Table};
+use strowger_model::quality::score::{ScoreRow, scores};
+
+use super::Report;
+use crate::reporting::format::{NONE, percent, translator, url};
+
+impl Report<'_> {
+    pub(super) fn quality_section(&self) -> Option<Section> {
+        let (request, rows) = (&self.request, self.context.cluster.rows());
+        let (t, client) = (translator(request.language), self.client());
+        let is_selected = |score: &ScoreRow| {
+            request.scope.sees_score(&*rows, score)
+                && (client.is_none() || client == score.client)
+                && request
+                    .queue
+                    .as_deref()
+                    .is_none_or(|name| score.queue.as_ref().is_some_and(|own| own.as_str() == name))
+        };
+        let selected: Vec<ScoreRow> = scores(&*rows, request.period.0, request.period.1)
+            .filter(is_selected)
+            .collect();
+        let table = |title: &str, head: &str, by: ScoresBy| {
+            let heads = [
+                head,
+                t("Reviews", "质检数"),
+                t("Score", "质检得分"),
+                t("Passed", "合格率"),
+                t("Critical errors", "致命错误"),
+            ];
+            let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
+            groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
+            let lines = groups.iter().map(|group| {
+                vec![
+                    match group.name.as_str() {
+                        "" => Cell::new(NONE),
+                        id if by == ScoresBy::Agent => self.agent_label(id),
+                        name => Cell::new(name),
+                    },
+                    Cell::link(group.reviews, self.reviews_link(by, &group.name)),
+                    percent(group.score_permille),
+                    percent(group.passed_permille),
+                    Cell::new(group.critical_errors),
+                ]
+            });
+            Table::new(title, &heads, lines)
+        };
+        let note = t(
+            "By the date of scoring, without calibrations and training calls.",
+            "按评分日期统计，不含校准和培训通话。",
+        );
+        let mut section = Section::from_table(
+            table(
+                t("Quality reviews", "质检"),
+                t("Queue", "技能组"),
+                ScoresBy::Queue,
+            ),
+            note,
+        )?;
+        section.tables.extend([
+            table(
+                t("Quality by agent", "坐席质检"),
+                t("Agent", "坐席"),
+                ScoresBy::Agent,
+            ),
+            table(
+                t("Quality by criterion", "评分项得分"),
+                t("Criterion", "评分项"),
+                ScoresBy::Criterion,
+            ),
+        ]);
+        Some(section)
+    }
+
+    /// The review list behind a queue's or agent's row.
+    fn reviews_link(&self, by: ScoresBy, name: &str) -> Option<String> {
+        let request = &self.request;
+        let origin = request
+            .origin
+            .as_ref()
+            .filter(|_| !name.is_empty() && by != ScoresBy::Criterion)?;
+        let (queue, agent) = if by == ScoresBy::Queue {
+            (name, "")
+        } else {
+            (request.queue.as_deref().unwrap_or_default(), name)
+        };
+        let period = [request.period.0, request.period.1.before(1)]
+            .map(|at| format_time(at, &self.zone, "%Y-%m-%d"))
+            .join("..");
+        let client = request.client.as_deref().unwrap_or_default();
+        Some(url(
+            &format!("{origin}/review"),
+            [
+                ("period", period.as_str()),
+                ("queue", queue),
+                ("agent", agent),
+                ("client", client),
+            ],
+        ))
+    }
+}

@@ -1,0 +1,202 @@
+//! The report's queue, agent and IVR tables, from stored statistics.
+
+use std::collections::BTreeSet;
+
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api::CallStats;
+use strowger_formats::document::{Cell, Section, Table};
+use strowger_model::ids::{AgentId, QueueName};
+use strowger_service::view::acd::agent_name;
+
+use super::Report;
+use super::timeline::service_level;
+use crate::reporting::format::{NONE, duration, percent, translator};
+
+impl Report<'_> {
+    pub(super) fn queue_section(&self) -> Result<Option<Section>, String> {
+        let t = translator(self.request.language);
+        let heads = [
+            t("Queue", "技能组"),
+            t("Offered", "呼入"),
+            t("Answered", "接听"),
+            t("Answered late", "超时接听"),
+            t("Abandoned", "放弃"),
+            t("Overflowed", "溢出"),
+            t("Callbacks", "预约回呼"),
+            t("Transfers", "转接"),
+            t("Service level", "服务水平"),
+            t("Goal", "目标"),
+            t("ASA", "平均应答速度"),
+            t("Slowest answer", "最慢应答"),
+            t("AHT", "平均处理时长"),
+            t("CSAT", "满意度"),
+        ];
+        let queues = self.totals(StatsGrouping::Queue, |name| {
+            self.queues.contains(&QueueName::from(name))
+        })?;
+        let rows = queues.iter().filter_map(|one| {
+            let calls = |count, name| {
+                self.calls(
+                    count,
+                    self.request.period,
+                    &[("counted", name), ("queue", one.name.as_str())],
+                )
+            };
+            let goal = self.goal(&QueueName::from(one.name.as_str()));
+            let target = goal.zip(one.sl_target_ms);
+            let target = target
+                .map(|(goal, ms)| format!("{}% / {} {}", goal / 10, ms / 1_000, t("s", "秒")));
+            let row = vec![
+                Cell::new(&one.name),
+                calls(one.offered, "offered"),
+                calls(one.answered, "answered"),
+                calls(
+                    one.answered.saturating_sub(one.answered_in_target),
+                    "answered_late",
+                ),
+                calls(one.abandoned, "abandoned"),
+                calls(one.overflowed, "overflowed"),
+                calls(one.callback_taken, "callback_taken"),
+                calls(one.transfers, "transfers"),
+                service_level(one, goal),
+                Cell::new(target.as_deref().unwrap_or(NONE)),
+                duration(one.asa_ms),
+                duration(one.wait_max_ms),
+                duration(one.aht_ms),
+                percent(one.satisfied_permille),
+            ];
+            // A removed queue is listed only while it has calls.
+            (goal.is_some() || one.offered > 0).then_some(row)
+        });
+        Ok(Section::from_table(
+            Table::new(t("Queues", "技能组"), &heads, rows),
+            "",
+        ))
+    }
+
+    pub(super) fn agent_section(&self) -> Result<Option<Section>, String> {
+        let t = translator(self.request.language);
+        let heads = [
+            t("Agent", "坐席"),
+            t("Answered", "接听"),
+            t("Missed", "未接"),
+            t("Transfers", "转接"),
+            t("Talk", "通话"),
+            t("Hold", "保持"),
+            t("Wrap-up", "话后整理"),
+            t("AHT", "平均处理时长"),
+            t("Outbound", "外呼"),
+            t("Outbound talk", "外呼通话"),
+            t("Signed in", "签入"),
+            t("Not ready", "示忙"),
+            t("Occupancy", "占用率"),
+        ];
+        let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
+        agents.retain(|one| one.staffed_ms + one.answered + one.outbound > 0);
+        agents.sort_by_cached_key(|one| self.agent_label(&one.name).text);
+        let rows = agents.iter().map(|one| {
+            let calls = |count, name| {
+                self.calls(
+                    count,
+                    self.request.period,
+                    &[("counted", name), ("agent", one.name.as_str())],
+                )
+            };
+            vec![
+                self.agent_label(&one.name),
+                calls(one.answered, "answered"),
+                calls(one.missed, "missed"),
+                calls(one.transfers, "transfers"),
+                duration(one.talk_ms),
+                duration(one.hold_ms),
+                duration(one.wrap_ms),
+                duration(one.aht_ms),
+                calls(one.outbound, "outbound"),
+                duration(one.outbound_talk_ms),
+                duration(one.staffed_ms),
+                duration(one.paused_ms),
+                percent(one.occupancy_permille),
+            ]
+        });
+        let note = match self.is_whole_site() {
+            true => "",
+            false => t(
+                "Agents and staffing cover the queues' current members, including their work in other queues.",
+                "坐席和人力按技能组的现有成员统计，含其在其他技能组的工作。",
+            ),
+        };
+        let mut section = Section::from_table(Table::new(t("Agents", "坐席"), &heads, rows), note);
+        if let Some(section) = &mut section {
+            section.tables.push(self.reason_table(&agents));
+        }
+        Ok(section)
+    }
+
+    pub(super) fn agent_label(&self, id: &str) -> Cell {
+        let name = agent_name(&self.site, &AgentId::from(id));
+        name.map_or_else(|| Cell::new(id), |name| Cell::new(format!("{name} ({id})")))
+    }
+
+    fn reason_table(&self, agents: &[CallStats]) -> Table {
+        let t = translator(self.request.language);
+        let pauses = agents.iter().flat_map(|one| &one.pauses);
+        let reasons: BTreeSet<&str> = pauses.map(|pause| pause.reason.as_str()).collect();
+        let mut heads = vec![t("Agent", "坐席")];
+        heads.extend(reasons.iter().map(|reason| match *reason {
+            "" => t("No reason", "无原因"),
+            reason => reason,
+        }));
+        let rows = agents
+            .iter()
+            .filter(|one| !one.pauses.is_empty())
+            .map(|one| {
+                let mut row = vec![self.agent_label(&one.name)];
+                row.extend(reasons.iter().map(|reason| {
+                    let pause = one.pauses.iter().find(|pause| pause.reason == *reason);
+                    duration(pause.map(|pause| pause.paused_ms))
+                }));
+                row
+            });
+        Table::new(t("Not ready time by reason", "示忙原因"), &heads, rows)
+    }
+
+    pub(super) fn ivr_section(&self) -> Result<Option<Section>, String> {
+        let t = translator(self.request.language);
+        let heads = [
+            t("Entry point", "入口"),
+            t("Calls", "通话"),
+            t("Self-service", "自助服务"),
+            t("Containment", "自助率"),
+        ];
+        let entries = self.totals(StatsGrouping::Ivr, |_| self.is_whole_site())?;
+        let rows = entries.iter().filter(|one| one.ivr_calls > 0).map(|one| {
+            let calls = |count, name| {
+                self.calls(
+                    count,
+                    self.request.period,
+                    &[("counted", name), ("ivr", one.name.as_str())],
+                )
+            };
+            vec![
+                Cell::new(&one.name),
+                calls(one.ivr_calls, ""),
+                calls(one.self_service, "self_service"),
+                percent(one.containment_permille),
+            ]
+        });
+        Ok(self
+            .is_whole_site()
+            .then(|| self.section(Table::new("IVR", &heads, rows), "")))
+    }
+
+    /// A section with one table, which says so if the table is empty.
+    pub(super) fn section(&self, table: Table, note: &str) -> Section {
+        let t = translator(self.request.language);
+        let empty = Section {
+            title: table.title.clone(),
+            note: t("None in this period.", "本周期内无数据。").to_owned(),
+            ..Section::default()
+        };
+        Section::from_table(table, note).unwrap_or(empty)
+    }
+}

@@ -1,0 +1,96 @@
+//! Staffing per interval. Agent time is not stored per queue, so a queue's is that of its current members.
+
+use std::collections::BTreeMap;
+
+use strowger_analytics::statistics::visibility::Visibility;
+use strowger_analytics::statistics::{IntervalSelection, StatsGrouping};
+use strowger_api::CallStats;
+use strowger_model::ids::{AgentId, ClientName};
+use strowger_model::site::{AgentSpec, Site};
+use strowger_model::statistics::tally::permille;
+use strowger_service::NodeContext;
+use strowger_service::security::access_scope::AccessScope;
+
+/// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
+/// the query limit does not cap the number of agents. Outcomes are not read.
+pub(crate) fn each_interval(
+    context: &NodeContext,
+    wanted: &IntervalSelection,
+    scope: &dyn Visibility,
+    is_wanted: impl Fn(&str) -> bool,
+    mut take: impl FnMut(CallStats),
+) -> Result<(), String> {
+    let (rows, now) = (context.cluster.rows(), context.now());
+    let sources =
+        strowger_analytics::statistics::sources(&context.state.read(), wanted, now, scope);
+    for source in sources
+        .into_iter()
+        .filter(|source| is_wanted(source.name()))
+    {
+        let list = strowger_analytics::statistics::intervals(
+            &*rows,
+            vec![source.without_outcomes()],
+            wanted,
+        );
+        list.map_err(|why| why.to_string())?
+            .into_iter()
+            .for_each(&mut take);
+    }
+    Ok(())
+}
+
+/// False if a client's report must omit the agent, whose time includes work for others.
+pub(crate) fn counts_for(site: &Site, client: Option<&ClientName>, agent: &AgentSpec) -> bool {
+    client.is_none()
+        || agent
+            .queues
+            .iter()
+            .all(|queue| site.client_of_queue(queue) == client)
+}
+
+/// Adds an agent's time to `sum`.
+pub(crate) fn add_agent_time(sum: &mut CallStats, agent: &CallStats) {
+    sum.staffed_ms += agent.staffed_ms;
+    sum.paused_ms += agent.paused_ms;
+    sum.busy_ms += agent.busy_ms;
+    sum.occupancy_permille = permille(sum.busy_ms, sum.staffed_ms.saturating_sub(sum.paused_ms));
+}
+
+/// Completes queue intervals with the time of their members.
+pub(crate) fn fill_queues(
+    context: &NodeContext,
+    wanted: &IntervalSelection,
+    scope: &AccessScope,
+    list: &mut [CallStats],
+) -> Result<(), String> {
+    let site = context
+        .state
+        .read()
+        .first_site()
+        .map(|row| row.site.clone());
+    let Some(site) = site else { return Ok(()) };
+    let keyed = list
+        .iter_mut()
+        .map(|one| ((one.name.clone(), one.from_at.clone()), one));
+    let mut queues: BTreeMap<_, _> = keyed.collect();
+    let agents = IntervalSelection {
+        of: StatsGrouping::Agent,
+        name: None,
+        ..wanted.clone()
+    };
+    each_interval(
+        context,
+        &agents,
+        scope,
+        |_| true,
+        |agent| {
+            let spec = site.agents.get(&AgentId::from(agent.name.as_str()));
+            let spec = spec.filter(|spec| counts_for(&site, scope.client(), spec));
+            for queue in spec.into_iter().flat_map(|spec| &spec.queues) {
+                if let Some(sum) = queues.get_mut(&(queue.to_string(), agent.from_at.clone())) {
+                    add_agent_time(sum, &agent);
+                }
+            }
+        },
+    )
+}

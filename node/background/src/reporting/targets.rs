@@ -1,0 +1,224 @@
+//! The daily check of targets, and e-mail to their owners. The leader does both.
+//!
+//! A notice is committed after it is sent, so a failover in between sends it again, with the same Message-ID.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_analytics::statistics::day_start;
+use strowger_analytics::statistics::targets::TargetMeter;
+use strowger_model::command::Command;
+use strowger_model::limits::DAY_MS;
+use strowger_model::operations::restore_hold::HeldWork;
+use strowger_model::site::Site;
+use strowger_model::targets::TargetChange;
+use strowger_model::time::TimeMs;
+use strowger_platform::config::MailConfig;
+use strowger_platform::fault::code;
+use strowger_service::NodeContext;
+use strowger_service::crm::customers::read_blocking;
+use strowger_service::view::operations::alarms::Finding;
+use strowger_service::view::targets::{breach_finding, rollback_finding};
+use strowger_state::State;
+use tokio::time::Instant;
+
+use crate::delivery::email::{OutboundEmail, SmtpSender};
+use crate::delivery::smtp::is_partial;
+use crate::jobs::Failure;
+use crate::reporting::limits;
+
+/// How often the date and the leadership are looked at.
+const TICK: Duration = Duration::from_secs(5);
+/// The pause after a failed delivery.
+const MAIL_RETRY: Duration = Duration::from_secs(60);
+/// Time for a day's last entries to be applied.
+const SETTLE_MS: u64 = 2_000;
+/// After a longer outage, older days are not checked.
+const CATCH_UP_MS: u64 = 31 * DAY_MS;
+
+/// A breach or rollback that has yet to be e-mailed.
+struct Notice {
+    subject: String,
+    alarm: Finding,
+    to: Vec<String>,
+    sent: TargetChange,
+}
+
+/// Runs until the node stops.
+pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
+    let (way, mut mail_at) = (
+        mail.as_ref().and_then(SmtpSender::from_config),
+        Instant::now(),
+    );
+    context
+        .until_configured(|site| !site.targets.is_empty())
+        .await;
+    loop {
+        let (now, seen) = (context.confirmed_now(), revision(&context.state.read()));
+        let meter = TargetMeter::new(&context.state.read(), now);
+        let mut failure = None;
+        if let Some(meter) = meter.filter(|_| context.cluster.is_caught_up_leader()) {
+            let site = Arc::clone(&meter.site);
+            check(&context, meter, now).await;
+            if Instant::now() >= mail_at {
+                failure = notify(&context, &site, way.as_ref()).await.err();
+            }
+        }
+        if let Some(what) = failure {
+            mail_at = Instant::now() + MAIL_RETRY;
+            let next = "check the mail server in the node file, and the target's `email`";
+            context
+                .conditions
+                .warning(code::OWNER_NOT_MAILED, "", what, next);
+        } else if Instant::now() >= mail_at {
+            context.conditions.clear(code::OWNER_NOT_MAILED, "");
+        }
+        let _ = tokio::time::timeout(TICK, context.until(|state| revision(state) != seen)).await;
+    }
+}
+
+/// Changes when a target may need its first check.
+fn revision(state: &State) -> (u64, usize) {
+    (
+        state.sites.values().map(|row| row.version).sum(),
+        state.targets.len(),
+    )
+}
+
+/// Commits the unchecked days in order. The next round resumes after a failure.
+async fn check(context: &NodeContext, mut meter: TargetMeter, now: TimeMs) -> Option<()> {
+    let (site, today) = (
+        Arc::clone(&meter.site),
+        day_start(now.before(SETTLE_MS), &meter.zone),
+    );
+    for (name, spec) in &site.targets {
+        let key = (site.tenant.clone(), name.clone());
+        let checked_to = context
+            .state
+            .read()
+            .targets
+            .get(&key)
+            .map(|row| row.checked_to);
+        let from = checked_to.map_or(today.before(1), |at| at.max(today.before(CATCH_UP_MS)));
+        if from >= today {
+            continue;
+        }
+        // The state in memory is ahead of the stored intervals.
+        let index = context.state.read().meta.index;
+        context.cluster.wait_applied(index).await.then_some(())?;
+        let goal = spec.goal.clone();
+        let days;
+        (days, meter) = read_blocking(context, move |rows| {
+            (meter.daily(rows, &goal, (from, today)), meter)
+        })
+        .await
+        .ok()?;
+        for day in days {
+            propose(
+                context,
+                &site,
+                name,
+                TargetChange::Checked(spec.goal.clone(), day.check),
+            )
+            .await?;
+        }
+    }
+    Some(())
+}
+
+async fn propose(
+    context: &NodeContext,
+    site: &Site,
+    name: &str,
+    change: TargetChange,
+) -> Option<()> {
+    let command = Command::Target(site.tenant.clone(), name.to_owned(), Box::new(change));
+    context
+        .commands
+        .propose(&command, limits::COMMIT_DEADLINE)
+        .await
+        .ok()
+        .map(drop)
+}
+
+/// Tries every notice, so that one rejected address does not block the others.
+async fn notify(
+    context: &NodeContext,
+    site: &Site,
+    way: Option<&SmtpSender>,
+) -> Result<(), String> {
+    let due = notices(&context.state.read(), site);
+    let mut result = Ok(());
+    for Notice {
+        subject,
+        alarm,
+        to,
+        sent,
+    } in due
+    {
+        let id = blake3::hash(format!("{} {subject} {:?}", site.tenant, alarm.since).as_bytes());
+        let letter = OutboundEmail {
+            to: &to,
+            id: format!("target.{}", id.to_hex()),
+            subject,
+            text: format!(
+                "{}: {}\n\nAction for {}\n",
+                alarm.code, alarm.what, alarm.next
+            ),
+        };
+        let delivery = match way {
+            _ if to.is_empty() => Ok(()),
+            Some(way) => way.send(letter, Vec::new()).await,
+            None => Err(Failure::provider("no mail server is configured")),
+        };
+        if let Err(why) = &delivery {
+            let why = why.redacted();
+            result = Err(format!(
+                "cannot e-mail the owner about {}: {why}",
+                alarm.about
+            ));
+        }
+        if delivery.as_ref().err().is_none_or(is_partial) {
+            propose(context, site, &alarm.about, sent).await;
+        }
+    }
+    result
+}
+
+fn notices(state: &State, site: &Site) -> Vec<Notice> {
+    if state
+        .meta
+        .restore_hold
+        .work
+        .contains(&HeldWork::Notifications)
+    {
+        return Vec::new();
+    }
+    let breaches = state
+        .targets
+        .values()
+        .filter(|row| row.is_mail_due)
+        .filter_map(|row| {
+            Some(Notice {
+                subject: format!("Target {} breached on {}", row.name, row.check.day),
+                alarm: breach_finding(site, row)?,
+                to: site.targets.get(&row.name)?.email.clone(),
+                sent: TargetChange::BreachMailed,
+            })
+        });
+    let rollbacks = state.canaries.values().filter_map(|row| {
+        let target = row
+            .rollback
+            .as_ref()
+            .filter(|one| one.is_mail_due)?
+            .target
+            .as_ref()?;
+        Some(Notice {
+            subject: format!("Canary {} rolled back", row.name),
+            alarm: rollback_finding(site, row)?,
+            to: site.targets.get(target)?.email.clone(),
+            sent: TargetChange::RollbackMailed,
+        })
+    });
+    breaches.chain(rollbacks).collect()
+}

@@ -1,0 +1,260 @@
+//! The statuses and do-not-call marks of lead files. Word lists are in the form of [`crate::table::fold`].
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use strowger_api::LeadTreatment;
+
+use crate::table::dnc_text::mark_in;
+use crate::table::{cell, crm};
+
+/// VICIdial's system statuses of leads that are still to be worked, then plain words.
+const DIAL: &str = "new queue a aa am al b ab n na drop xdrop pdrop adct pu eri lrerr callbk qcfail timeot afthrs nanque \
+    maxcal qvmail newlead open active pending fresh due todo notcalled notcontacted opennotcontacted noanswer busy \
+    machine answeringmachine voicemail callback retry abandoned failed neu offen 新 未联系 未接 忙";
+
+/// The same for finished leads. `CBHOLD` and `INCALL` belong to an agent of the other dialer, and are in neither list.
+const FINISHED: &str = "sale ni np dec dc adc xfer afax pm svyext svyvm svyhu svyrec svyclm mlinat lsmerg wn dup sold \
+    salemade won lost closed closedwon closedlost converted done complete completed finished answered reached sent \
+    dropped notinterested nointerest declined declinedsale refused disconnected disconnectednumber wrongnumber badnumber \
+    invalid invalidnumber deceased duplicate erledigt verkauft keininteresse 成交 已成交 已完成 空号 无意向";
+
+/// Phrases that ask for no calls, besides [`crm::DO_NOT_CALL`].
+const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain donotcalllist dnclist donotdial donotring \
+    donotdisturb nevercall stopcalling optout optedout optouts unsubscribe unsubscribed blacklist blacklisted \
+    robinsonliste sperrliste werbesperre nichtmehranrufen nepasappeler nollamar 黑名单 请勿来电 免打扰";
+
+/// Words that do so only as a whole status or heading.
+const DNC_ALONE: &str =
+    "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
+
+/// Values of a consent column that give no consent, besides a no.
+const NO_CONSENT: &str = "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
+
+/// Headings of a flag that permits calls.
+const CALLABLE: &str = "callable oktocall cancall maycall callallowed allowcalls";
+
+/// Also narrows full-width letters, as a Chinese input method types them.
+pub(crate) fn fold(text: &str) -> String {
+    let narrow = |letter: char| match letter {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
+        _ => letter,
+    };
+    crate::table::fold(text).chars().map(narrow).collect()
+}
+
+pub(crate) fn is_in(words: &str, folded: &str) -> bool {
+    words.split(' ').any(|word| word == folded)
+}
+
+pub(crate) fn dnc_phrases() -> impl Iterator<Item = &'static str> {
+    crm::DO_NOT_CALL.split(' ').chain(DNC.split(' '))
+}
+
+pub(crate) fn is_dnc_phrase(folded: &str) -> bool {
+    static PHRASES: LazyLock<BTreeSet<&str>> = LazyLock::new(|| dnc_phrases().collect());
+    PHRASES.contains(folded)
+}
+
+/// True if free text asks for no calls.
+pub fn mentions_dnc(text: &str) -> bool {
+    mark_in(text, true) == Some(Mark::Dnc)
+}
+
+/// What a cell says against calling its row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Mark {
+    /// The row is rejected until the user decides.
+    Doubtful,
+    Dnc,
+}
+
+/// What a status means; `None` if it is unknown.
+pub fn treatment_of(status: &str) -> Option<LeadTreatment> {
+    let folded = fold(status);
+    if is_in(DIAL, &folded) || cell::is_placeholder(status) {
+        Some(LeadTreatment::Dial)
+    } else if is_in(FINISHED, &folded) {
+        Some(LeadTreatment::Finished)
+    } else {
+        // VICIdial's codes have up to six characters.
+        let is_code = folded.len() <= 6 && folded.starts_with("dnc");
+        (is_code || is_in(DNC_ALONE, &folded) || mentions_dnc(status)).then_some(LeadTreatment::Dnc)
+    }
+}
+
+/// How a column can mark its row do-not-call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DncColumn {
+    /// By anything but a clear no.
+    Flag,
+    /// By a clear no.
+    Permission,
+    /// By a phrase within its text.
+    Notes,
+    /// By a request beside the person's name.
+    Name,
+    /// Missing consent makes the row doubtful.
+    Consent,
+    /// A flag such as `Litigator` makes the row doubtful.
+    Risk,
+    /// By a cell that is only such a phrase. A request within other text is doubtful, and "DNC Holdings" is no mark.
+    Other,
+    /// It concerns another channel.
+    Unrelated,
+}
+
+impl DncColumn {
+    /// The kind of column that a heading denotes.
+    pub fn of(heading: &str) -> Self {
+        let folded = fold(heading);
+        let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
+        let is_dnc =
+            dnc_phrases().any(|phrase| folded.contains(phrase)) || is_in(DNC_ALONE, &folded);
+        let is_risk = mentions_dnc(heading)
+            || has_any("litigat litigious complainer revoked noconsent consentwithdrawn tcparisk");
+        let is_detail = has_any("date time url text language source note proof check scrub")
+            || ["id", "ip", "at"].iter().any(|end| folded.ends_with(end));
+        if has_any("mail sms fax newsletter") && !has_any("call phone") {
+            Self::Unrelated
+        } else if is_dnc && !has_any("check scrub wash screen clear verif") {
+            Self::Flag
+        } else if is_in(CALLABLE, &folded) {
+            Self::Permission
+        } else if is_risk && !is_dnc && !has_any("check scrub") {
+            Self::Risk
+        } else if has_any("consent optin optedin permissiontocall einwilligung 同意") && !is_detail
+        {
+            Self::Consent
+        } else if has_any(
+            "comment note remark reason why tag flag status dispo phone bemerkung notiz kommentar notas comentario observaci 备注",
+        ) {
+            Self::Notes
+        } else if is_in(
+            "name fullname firstname lastname surname contact contactname customername vorname nachname nombre 姓名",
+            &folded,
+        ) {
+            Self::Name
+        } else {
+            Self::Other
+        }
+    }
+
+    /// True if this cell marks its row.
+    pub fn is_marked(self, text: &str) -> bool {
+        match self {
+            Self::Flag => {
+                crm::is_flagged(text)
+                    && !is_in(
+                        "f ok clean clear callable notlisted 00 00000000",
+                        &fold(text),
+                    )
+            }
+            Self::Permission => cell::parse_bool(text) == Some(false) || mentions_dnc(text),
+            Self::Notes => mentions_dnc(text),
+            Self::Name => is_dnc_phrase(&fold(text)) || mark_in(text, false) == Some(Mark::Dnc),
+            Self::Other | Self::Consent | Self::Risk => {
+                text.contains(char::is_alphabetic) && is_dnc_phrase(&fold(text))
+            }
+            Self::Unrelated => is_in(crm::DO_NOT_CALL, &fold(text)),
+        }
+    }
+
+    /// Why an unmarked row must not be dialled without the user's decision, if this cell gives a reason.
+    pub fn doubt(self, heading: &str, text: &str) -> Option<String> {
+        let lacks_consent = || {
+            cell::parse_bool(text).map_or_else(
+                || {
+                    cell::is_placeholder(text)
+                        || is_in(NO_CONSENT, &fold(text))
+                        || mark_in(text, true).is_some()
+                },
+                |is_given| !is_given,
+            )
+        };
+        let what = match self {
+            Self::Consent if lacks_consent() => "no consent",
+            Self::Risk if Self::Flag.is_marked(text) => "compliance risk",
+            Self::Notes | Self::Permission | Self::Name | Self::Other
+                if mark_in(text, self == Self::Notes).is_some() =>
+            {
+                "possible do-not-call request"
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "{what}: column \"{heading:.40}\" has \"{text:.80}\""
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn statuses_are_classified_in_any_spelling() {
+        for (statuses, expected) in [
+            ("NEW|na|B|No Answer|", Some(LeadTreatment::Dial)),
+            ("SALE|ni|DC|Not interested", Some(LeadTreatment::Finished)),
+            (
+                "dnc|DNCL|D.N.C.|Do Not Call|don't call|OPT_OUT|Federal DNC|ＤＮＣ|勿扰",
+                Some(LeadTreatment::Dnc),
+            ),
+            ("CBHOLD|HOT|not DNC", None),
+        ] {
+            for status in statuses.split('|') {
+                assert_eq!(treatment_of(status), expected, "{status}");
+            }
+        }
+    }
+
+    #[test]
+    fn missing_consent_is_doubtful_but_no_mark() {
+        for (heading, text, expected) in [
+            ("TCPA Consent", "N", true),
+            ("phone_opt_in", "", true),
+            ("TCPA Consent", "Y", false),
+            ("Email consent", "N", false),
+            ("Litigator", "Y", true),
+            ("Litigator", "", false),
+            ("Name", "Ann Lee (DNC)", true),
+            ("Name", "DNC Logistics", false),
+            ("Company", "DNC Logistics", false),
+            ("address3", "take me off your list", true),
+        ] {
+            let column = DncColumn::of(heading);
+            assert!(!column.is_marked(text), "{heading}: {text}");
+            assert_eq!(
+                column.doubt(heading, text).is_some(),
+                expected,
+                "{heading}: {text}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_mark_depends_on_its_column() {
+        for (heading, text, expected) in [
+            ("Name", "Ce Cc DO NOT CALL", true),
+            ("is_dnc", "Y", true),
+            ("DNC date", "2026-03-01", true),
+            ("DNC status", "clean", false),
+            ("DNC scrubbed", "Y", false),
+            ("Email Opt Out", "true", false),
+            ("OK to call", "no", true),
+            ("comments", "angry, please do not call again", true),
+            ("comments", "do not call before 5", false),
+            ("comments", "not on the DNC list", false),
+            ("address3", "Do-Not-Call", true),
+            ("company", "DNC Holdings", false),
+            ("last_name", "Robinson", false),
+        ] {
+            assert_eq!(
+                DncColumn::of(heading).is_marked(text),
+                expected,
+                "{heading}: {text}"
+            );
+        }
+    }
+}

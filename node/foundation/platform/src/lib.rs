@@ -1,0 +1,43 @@
+//! Infrastructure that all parts of the daemon share: errors, limits, the node file, logging, secrets, disk,
+//! requests between nodes, and data dips.
+
+pub mod alarms;
+pub mod backup_status;
+pub mod blobs;
+pub mod bootstrap;
+pub mod certificate;
+pub mod clock;
+pub mod clock_offset;
+pub mod config;
+pub mod continuous_backup;
+pub mod descriptors;
+pub mod disk;
+pub mod durable;
+pub mod egress;
+pub mod erasure_marks;
+pub mod failure;
+pub mod fault;
+pub mod http_client;
+pub mod limits;
+pub mod logging;
+pub mod lookup;
+pub mod mail_server;
+pub mod masking;
+pub mod memory;
+pub mod networks;
+pub mod object_store;
+pub mod ownership;
+pub mod peer;
+pub mod phone_login;
+pub mod public_certificate;
+pub mod rate_limit;
+pub mod runtime;
+pub mod secrets;
+pub mod systemd;
+pub mod toml_reader;
+pub mod turn;
+pub mod usage;
+pub mod webrtc_login;
+
+/// Version of the program.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");

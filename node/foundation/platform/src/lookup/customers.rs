@@ -1,0 +1,76 @@
+//! Looks up customers of the exchange itself.
+
+use std::cmp::Reverse;
+
+use async_trait::async_trait;
+use strowger_cluster::Cluster;
+use strowger_dialplan::numbering;
+use strowger_model::crm::Customer;
+use strowger_model::crm::customer::{customers_by_number, read_customer};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::site::{LookupSpec, Numbering};
+use strowger_supervisor::task;
+use tokio::time::Instant;
+
+use super::answers::{Fields, LookupResult};
+use crate::lookup::circuit_breaker::LookupCircuit;
+
+/// The customers of a tenant.
+pub struct CustomerLookup {
+    /// Has their rows.
+    pub cluster: Cluster,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// How numbers are written there.
+    pub numbering: Numbering,
+    /// The wanted fields.
+    pub spec: LookupSpec,
+}
+
+#[async_trait]
+impl LookupCircuit for CustomerLookup {
+    async fn query(&self, key: &str, _until: Instant) -> Result<LookupResult, String> {
+        let (rows, tenant) = (self.cluster.rows(), self.tenant.clone());
+        let (numbering, key) = (self.numbering.clone(), key.to_owned());
+        let reading = task::spawn_blocking(move || find(&*rows, &tenant, &numbering, &key));
+        let found = reading.await.map_err(|why| why.to_string())?;
+        let fields = found.map(fields).unwrap_or_default();
+        Ok(LookupResult::from_fields(&self.spec, &fields))
+    }
+}
+
+/// The customer with this id or number. Of several with one number, the one most recently in contact.
+fn find(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    numbering: &Numbering,
+    key: &str,
+) -> Option<Customer> {
+    let with_id = read_customer(rows, tenant, &CustomerId::from(key));
+    with_id.or_else(|| {
+        let number = numbering::e164(numbering, key)?;
+        let found = customers_by_number(rows, tenant, number).into_iter();
+        found.min_by_key(|one| Reverse(one.last_contact_at))
+    })
+}
+
+/// The fields of a customer, by the names that columns of an import have.
+fn fields(customer: Customer) -> Fields {
+    let profile = customer.profile;
+    let tags: Vec<String> = profile.tags.into_iter().collect();
+    let owner = profile.owner.map(|owner| owner.to_string());
+    let number = profile.numbers.first().map(ToString::to_string);
+    let mut fields = profile.fields;
+    let own = [
+        ("id", Some(profile.id.to_string())),
+        ("name", Some(profile.name)),
+        ("tier", profile.tier),
+        ("tags", Some(tags.join(";")).filter(|tags| !tags.is_empty())),
+        ("owner", owner),
+        ("number", number),
+    ];
+    let own = own.into_iter();
+    fields.extend(own.filter_map(|(name, text)| Some((name.to_owned(), text?))));
+    fields
+}

@@ -1,0 +1,626 @@
+//! Campaigns: lists of calls that agents make, as a site file names them.
+
+use jiff::tz::TimeZone;
+use strowger_model::crm::formula::Formula;
+use strowger_model::ids::{AgentId, CampaignName, TrunkName};
+use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
+use strowger_model::outbound::dial_result::DialResult;
+use strowger_model::site::{CampaignSpec, Retry, Site};
+use strowger_model::time::TimeMs;
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{SiteKey, fill};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+};
+use super::words;
+use crate::limits;
+
+type CampaignKey = SiteKey<CampaignSpec>;
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+/// Units of time in `retry`, with their lengths in ms.
+const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day", DAY_MS)];
+
+/// The keys about who is called, and who calls.
+pub(super) const CAMPAIGN: &[CampaignKey] = &[
+    CampaignKey::manual("name", "\"heat-pump-check\"", "campaign name").since(1).required(),
+    CampaignKey::text(
+        "title",
+        "\"Check before winter\"",
+        "title shown to agents; defaults to the name",
+        |_, campaign, text| {
+            campaign.title = bounded_line(text, limits::NAME_LETTERS_MAX)?;
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| campaign.title.clone()),
+    CampaignKey::text(
+        "client",
+        "\"acme\"",
+        "client that the calls are made for; defaults to the queue's client",
+        |reading, campaign, text| {
+            campaign.client = Some(reading.client_named(&text)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.client.as_ref())),
+    CampaignKey::text(
+        "queue",
+        "\"main\"",
+        "queue whose agents make the calls; its waiting callers take priority",
+        |reading, campaign, text| {
+            campaign.queue = Some(reading.queue_named(&text.value, &text.place)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.queue.as_ref())),
+    CampaignKey::enumeration(
+        "record",
+        "\"on-demand\"",
+        "recording policy; defaults to the queue's, then the client's",
+        |campaign| &mut campaign.record,
+    ).since(2),
+    CampaignKey::texts(
+        "agents",
+        "[\"a1\"]",
+        "additional agents; without `queue` and `agents`, all agents are eligible",
+        |reading, campaign, texts| {
+            for text in texts {
+                let known = reading.read.site.agents.keys().map(AgentId::as_str);
+                check_reference("agent", &text.value, &text.place, known)?;
+                campaign.agents.insert(AgentId::from(text.value));
+            }
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::list(&campaign.agents)),
+    CampaignKey::text(
+        "skills",
+        "\"lang>=2\"",
+        "required skills, as in `[[queue]]`",
+        |reading, campaign, text| {
+            campaign.skills = reading.skill_rule(&text)?;
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| campaign.skills.to_string()),
+    CampaignKey::text(
+        "when",
+        "'last_purchase < today - 2 years'",
+        "[formula](formulas.md) that selects customers, who are added to the call list daily. \
+         Without it, tasks are added manually, from files or from cases",
+        |reading, campaign, text| {
+            let check = |formula: &Formula, site: &Site| formula.check_condition(site);
+            campaign.when = Some(reading.formula("when", &text, check)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.when.as_ref())),
+    CampaignKey::text(
+        "hours",
+        "\"office\"",
+        "[business hours](../operators/business-hours.md) during which calls are allowed",
+        |reading, campaign, text| {
+            campaign.hours = reading.hours_named(&text)?;
+            Ok(())
+        },
+    ).since(1)
+    .required()
+    .display_with(|campaign| campaign.hours.to_string()),
+    CampaignKey::custom(
+        "abroad",
+        "{\"+1\" = \"office\"}",
+        "calling hours by number prefix, for other time zones",
+        |reading, campaign, part| {
+            for (beginning, hours) in part.named_texts("abroad")? {
+                let digits = beginning.value.strip_prefix('+').unwrap_or_default();
+                if digits.is_empty() || !digits.bytes().all(|one| one.is_ascii_digit()) {
+                    let next = "use + and the country code, such as \"+1\"";
+                    return Err(invalid_value(&beginning, "a valid number prefix", next));
+                }
+                let hours = reading.hours_named(&hours)?;
+                campaign.abroad.insert(beginning.value, hours);
+            }
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| {
+        let abroad = campaign.abroad.iter();
+        words::list(abroad.map(|(beginning, hours)| format!("{beginning}={hours}")))
+    }),
+    CampaignKey::number(
+        "attempts",
+        "3",
+        1..=20,
+        "maximum attempts in a row that reach nobody, over all numbers of a lead",
+        |campaign| &mut campaign.attempts,
+    ).since(1),
+    CampaignKey::seconds(
+        "pause_s",
+        "14400",
+        60..=2_592_000,
+        "retry interval for results that `redial` does not list. If unset, `busy` waits 15 minutes, and `machine` and `rejected` a day",
+        |campaign| &mut campaign.pause_ms,
+    ).since(1),
+    CampaignKey::custom(
+        "retry",
+        "{\"complaint/late delivery\" = \"again in 2 days\"}",
+        "action for each `[[outcome]]` or outcome group: `done`, `again in 2 days` (or minutes, \
+         hours), or `never`, which also adds the number to the do-not-call (DNC) list. By \
+         default, an outcome named like `do not call` or `DNC` means `never`, and any other completes the task",
+        |reading, campaign, part| {
+            for (outcome, next) in part.named_texts("retry")? {
+                reading.check_outcome_or_group(campaign, &outcome)?;
+                campaign.retry.insert(outcome.value, retry(&next)?);
+            }
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| {
+        let rules = campaign.retry.iter();
+        words::list(rules.map(|(outcome, next)| format!("{outcome}={}", retry_words(*next))))
+    }),
+    CampaignKey::custom(
+        "redial",
+        "{busy = \"again in 5 minutes\", machine = \"done\"}",
+        "action for each [dial result](../supervisors/dial-results.md) that reached nobody: `done`, \
+         or a delay as in `retry`",
+        |_, campaign, part| {
+            for (result, action) in part.named_texts("redial")? {
+                campaign.redial.extend([redial_rule(&result, &action)?]);
+            }
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| {
+        let rules = campaign.redial.iter();
+        words::list(rules.map(|(result, next)| format!("{}={}", result.as_str(), retry_words(*next))))
+    }),
+    CampaignKey::number(
+        "attempts_per_week",
+        "7",
+        1..=ATTEMPTS_PER_WEEK_MAX,
+        "defers a person who has had so many attempts from any campaigns within seven days; the tenant's cap applies too",
+        |campaign| &mut campaign.attempts_per_week,
+    ).since(3),
+    CampaignKey::number(
+        "weight",
+        "2",
+        1..=100,
+        "share of the calls of agents who also work for other campaigns; 1 by default",
+        |campaign| &mut campaign.weight,
+    ).since(3),
+    CampaignKey::number(
+        "calls_per_day",
+        "200",
+        1..=1_000_000,
+        "maximum calls per day; unlimited by default",
+        |campaign| &mut campaign.calls_per_day,
+    ).since(1),
+    CampaignKey::number(
+        "calls_per_customer",
+        "2",
+        1..=20,
+        "maximum calls per customer per day, across all campaigns",
+        |campaign| &mut campaign.calls_per_customer,
+    ).since(1),
+    CampaignKey::manual(
+        "supervisor_limits",
+        "{calls_per_day = 150}",
+        "[limits that a supervisor has lowered](../supervisors/campaign-permissions.md#limits); the lower of an entry and its key applies",
+    ).since(3),
+    CampaignKey::number(
+        "open_max",
+        "1000",
+        1..=100_000,
+        "call list size at which `when` stops adding customers",
+        |campaign| &mut campaign.open_max,
+    ).since(1),
+    CampaignKey::custom(
+        "repeat_days",
+        "365",
+        "days before `when` can add the same customer again; never by default",
+        |_, campaign, part| {
+            let days = part.number("repeat_days", 1..=3_660)?;
+            campaign.repeat_ms = days.map(|days| days.value * DAY_MS);
+            Ok(())
+        },
+    ).since(1)
+    .requires("when")
+    .display_with(|campaign| words::optional(campaign.repeat_ms.map(|ms| ms / DAY_MS))),
+    CampaignKey::text(
+        "trunk",
+        "\"carrier\"",
+        "trunk for all campaign calls; defaults to the outbound route's trunks",
+        |reading, campaign, text| {
+            let known = reading.read.site.trunks.keys().map(TrunkName::as_str);
+            check_reference("trunk", &text.value, &text.place, known)?;
+            campaign.trunk = Some(TrunkName::from(text.value));
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.trunk.as_ref())),
+    CampaignKey::text(
+        "caller_id",
+        "\"+4930123450\"",
+        "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
+         can call back. Defaults to the agent's normal caller ID, or to the queue's number if that would be \
+         a bare extension or the call has no agent",
+        |reading, campaign, text| {
+            campaign.caller_id = Some(reading.external_caller_id(text)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.caller_id.as_ref())),
+    CampaignKey::text(
+        "script",
+        "\"order\"",
+        "agent script (`[[script]]`) shown during the call; `NAME@VERSION` pins a version",
+        |reading, campaign, text| {
+            let known = reading.read.site.workplace.guides.keys();
+            let known = known.map(String::as_str);
+            check_reference("script", &text.value, &text.place, known)?;
+            campaign.guide = Some(text.value);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.guide.as_ref())),
+    CampaignKey::text(
+        "pop",
+        "\"https://crm.example/leads/{external_id}\"",
+        "screen pop URL as in `[[queue]]`, which may also use any [lead column](../supervisors/lead-columns.md); defaults to the queue's, then the client's",
+        |_, campaign, text| {
+            campaign.pop = Some(super::workplace::page_url(text)?);
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| words::optional(campaign.pop.as_ref())),
+    CampaignKey::enumeration(
+        "pace",
+        "\"preview\"",
+        "dialer mode. `preview`: the agent requests each call. `progressive`: one call is dialled \
+         automatically for each Ready agent. `predictive`: more calls than Ready agents, within \
+         `abandon_max_percent`",
+        |campaign| &mut campaign.pace,
+    ).since(1),
+    CampaignKey::enumeration(
+        "outcome",
+        "\"forced\"",
+        "whether an `[[outcome]]` is optional (`asked`) or required (`forced`) after the call, if any are defined",
+        |campaign| &mut campaign.outcome,
+    ).since(1),
+    CampaignKey::texts(
+        "required_fields",
+        "[\"region\"]",
+        "customer key fields that must be set or skipped before wrap-up ends",
+        |reading, campaign, names| {
+            campaign.required_fields = reading.key_fields_named(names)?;
+            Ok(())
+        },
+    ).since(3)
+    .display_with(|campaign| words::list(&campaign.required_fields)),
+    CampaignKey::seconds(
+        "wrap_s",
+        "30",
+        0..=3_600,
+        "wrap-up time, unless set on the agent",
+        |campaign| &mut campaign.wrap_ms,
+    ).since(1),
+    CampaignKey::text(
+        "consent",
+        "\"Agreed to on the order form, box 3\"",
+        "consent basis for the calls, stored with each task as proof",
+        |_, campaign, text| {
+            campaign.consent = bounded_line(text, TASK_TEXT_BYTES / 4)?;
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| campaign.consent.clone()),
+    CampaignKey::text(
+        "from",
+        "\"2026-09-01\"",
+        "start date (YYYY-MM-DD)",
+        |reading, campaign, text| {
+            campaign.from = Some(reading.day(&text)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.from)),
+    CampaignKey::text(
+        "until",
+        "\"2036-10-31\"",
+        "end date, inclusive (YYYY-MM-DD)",
+        |reading, campaign, text| {
+            campaign.until = Some(reading.day(&text)?.plus(DAY_MS));
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|campaign| words::optional(campaign.until)),
+];
+
+/// A text on one line, of so many letters at most.
+pub(super) fn bounded_line(text: Located<String>, most: usize) -> Result<String, OperatorError> {
+    let fits = (1..=most).contains(&text.value.chars().count());
+    if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
+        return Ok(text.value);
+    }
+    let wanted = format!("1 to {most} printable characters");
+    let next = "use a single line without leading or trailing spaces";
+    Err(invalid_value(&text, &wanted, next))
+}
+
+/// The step that follows a talk, as a site writes it.
+fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
+    let again = || {
+        let (count, unit) = text.value.strip_prefix("again in ")?.split_once(' ')?;
+        let unit = unit.strip_suffix('s').unwrap_or(unit);
+        let (_, ms) = UNITS.iter().find(|(name, _)| *name == unit)?;
+        let count = count.parse::<u64>().ok()?;
+        let after_ms = count.checked_mul(*ms)?;
+        (60_000..=366 * DAY_MS)
+            .contains(&after_ms)
+            .then_some(Retry::Again(after_ms))
+    };
+    match text.value.as_str() {
+        "done" => Ok(Retry::Done),
+        "never" => Ok(Retry::Never),
+        _ => again().ok_or_else(|| {
+            let next =
+                "use \"done\", \"never\" or a delay of up to a year, such as \"again in 2 days\"";
+            invalid_value(text, "a valid outcome action", next)
+        }),
+    }
+}
+
+/// Reads one entry of `redial`. It has no `never`: a network's response is no opt-out.
+fn redial_rule(
+    result: &Located<String>,
+    action: &Located<String>,
+) -> Result<(DialResult, Retry), OperatorError> {
+    let is_unreached = |result: &DialResult| *result != DialResult::Answered;
+    let known = DialResult::from_name(&result.value)
+        .filter(is_unreached)
+        .ok_or_else(|| {
+            let names: Vec<&str> = DialResult::ALL
+                .into_iter()
+                .filter(is_unreached)
+                .map(DialResult::as_str)
+                .collect();
+            let next = format!("use {}; outcomes belong in `retry`", names.join(", "));
+            invalid_value(result, "a dial result that can be redialled", &next)
+        })?;
+    let rule = retry(action)
+        .ok()
+        .filter(|rule| *rule != Retry::Never)
+        .ok_or_else(|| {
+            let next = "use \"done\" or a delay of up to a year, such as \"again in 15 minutes\"";
+            invalid_value(action, "a valid redial action", next)
+        })?;
+    Ok((known, rule))
+}
+
+fn retry_words(retry: Retry) -> String {
+    let Retry::Again(after_ms) = retry else {
+        let word = if retry == Retry::Done {
+            "done"
+        } else {
+            "never"
+        };
+        return word.to_owned();
+    };
+    let mut units = UNITS.iter().rev();
+    let unit = units.find(|(_, ms)| after_ms.is_multiple_of(*ms));
+    let (name, ms) = unit.copied().unwrap_or(("ms", 1));
+    format!("again in {} {name}s", after_ms / ms)
+}
+
+impl SiteReader<'_> {
+    /// Reads `[[campaign]]`.
+    pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = CampaignSpec::default();
+        fill(
+            &[
+                CAMPAIGN,
+                super::dialer::DIALER,
+                super::campaign_content::CONTENT,
+            ],
+            self,
+            &mut part,
+            &mut spec,
+        )?;
+        super::campaign_limits::lower(&mut spec, &mut part)?;
+        self.check_campaign_content(&mut spec, &part)?;
+        self.complete_dialer(&mut spec, &part)?;
+        let name = read_name(&mut part, "name")?;
+        if spec.title.is_empty() {
+            spec.title.clone_from(&name.value);
+        }
+        if let (Some(from), Some(until)) = (spec.from, spec.until)
+            && until <= from
+        {
+            let what = format!("campaign {} ends before it starts", name.value);
+            let place = part.location_of("until");
+            let next = "set `until` to a later date";
+            return Err(value_error(what, next, place));
+        }
+        let campaigns = &mut self.read.site.records.campaigns;
+        if campaigns.len() >= limits::CAMPAIGNS_MAX {
+            let next = format!("use at most {}", limits::CAMPAIGNS_MAX);
+            return Err(value_error("too many campaigns", next, name.place));
+        }
+        spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
+        let known = campaigns.insert(CampaignName::from(name.value.as_str()), spec);
+        known.map_or(Ok(()), |_| Err(duplicate("campaign", &name)))
+    }
+
+    /// Refuses an outcome that the site does not have, nor any below it.
+    pub(super) fn check_outcome_or_group(
+        &self,
+        campaign: &CampaignSpec,
+        name: &Located<String>,
+    ) -> Result<(), OperatorError> {
+        let site = &self.read.site;
+        let outcomes = site.outcomes_for(site.client_of_campaign(campaign));
+        let known = outcomes.flat_map(|outcome| {
+            let ends = outcome.match_indices('/').map(|(end, _)| end);
+            let ends = ends.chain([outcome.len()]);
+            ends.filter_map(move |end| outcome.get(..end))
+        });
+        let known: Vec<&str> = known.collect();
+        check_reference("outcome", &name.value, &name.place, known.into_iter())
+    }
+
+    /// The beginning of a day by the clock of the site.
+    fn day(&self, text: &Located<String>) -> Result<TimeMs, OperatorError> {
+        let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
+        let is_day = text.value.len() == "2026-09-01".len();
+        let day = strowger_analytics::statistics::parse_time(&text.value, &zone).filter(|_| is_day);
+        day.ok_or_else(|| {
+            invalid_value(
+                text,
+                "a valid date",
+                "use YYYY-MM-DD, such as \"2026-09-01\"",
+            )
+        })
+    }
+}
+
+/// The campaigns of a site, for people.
+pub(super) fn describe(site: &Site) -> Vec<String> {
+    let campaigns = site.records.campaigns.iter();
+    let lines = campaigns.map(|(name, spec)| {
+        let who = match (&spec.queue, spec.agents.is_empty()) {
+            (Some(queue), true) => format!("agents of {queue}"),
+            (Some(queue), false) => format!("agents of {queue}, {}", words::list(&spec.agents)),
+            (None, false) => words::list(&spec.agents),
+            (None, true) => "all agents".to_owned(),
+        };
+        let whom = match &spec.when {
+            Some(rule) => format!("customers matching {rule}"),
+            None => "its call list".to_owned(),
+        };
+        let flow = spec
+            .content
+            .creative
+            .flow
+            .as_ref()
+            .map(|flow| format!("flow:{flow}"));
+        if let Some(source) = flow.or(spec.content.account.as_ref().map(ToString::to_string)) {
+            return format!(
+                "{name}: {source} contacts {whom} during business hours {}",
+                spec.hours
+            );
+        }
+        format!(
+            "{name}: {who} dial {whom} during business hours {}",
+            spec.hours
+        )
+    });
+    lines.collect()
+}
+
+/// Things that campaigns lack, and that somebody may ask for later.
+pub(super) fn missing_settings(site: &Site) -> Vec<String> {
+    let campaigns = site.records.campaigns.iter();
+    let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());
+    let lines = without.map(|(name, _)| {
+        format!("campaign {name} has no `consent`: its tasks carry no proof of consent")
+    });
+    lines.chain(super::dialer::warnings(site)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::super::read;
+    use super::*;
+
+    const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
+        [tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+        [[hours]]\nname = \"office\"\nmon = \"09:00-17:00\"\n\
+        [[outcome]]\nname = \"later/spring\"\n[[campaign]]\nname = \"check\"\nhours = \"office\"\n";
+
+    fn campaign(keys: &str) -> Result<CampaignSpec, String> {
+        let read = read("site.toml", &format!("{SITE}{keys}"), &BTreeMap::new());
+        let site = read.map_err(|mistakes| mistakes.to_string())?.site;
+        Ok(site.campaign(&"check".into()).cloned().unwrap_or_default())
+    }
+
+    #[test]
+    fn a_variant_cannot_use_another_clients_script() {
+        let keys = r#"variants = [{name = "a"}, {name = "b", script = "pitch"}]
+[[client]]
+name = "acme"
+[[script]]
+name = "pitch"
+client = "acme"
+steps = [{id = "start", say = "Hello"}]
+"#;
+        let fault = campaign(keys).expect_err("a foreign script");
+        assert!(fault.contains("campaign check uses it"), "{fault}");
+    }
+
+    #[test]
+    fn a_campaign_is_read_with_its_rules() {
+        let keys = "when = 'last_purchase < today - 2 years'\nrepeat_days = 365\n\
+            retry = {later = \"again in 2 days\", \"later/spring\" = \"never\"}\n\
+            abroad = {\"+1\" = \"office\"}\nfrom = \"2026-09-01\"\nuntil = \"2026-09-01\"\n";
+        let spec = campaign(keys).expect("valid");
+        assert_eq!(spec.title, "check");
+        assert_eq!(spec.retry_after("later/spring"), Some(Retry::Never));
+        assert_eq!(
+            spec.retry_after("later/autumn"),
+            Some(Retry::Again(2 * DAY_MS))
+        );
+        assert_eq!(spec.until, spec.from.map(|from| from.plus(DAY_MS)));
+        assert_eq!(spec.repeat_ms, Some(365 * DAY_MS));
+        assert!(spec.when.is_some() && spec.abroad.contains_key("+1"));
+        assert_eq!(retry_words(Retry::Again(2 * DAY_MS)), "again in 2 days");
+    }
+
+    #[test]
+    fn an_explicit_pause_replaces_the_default_delays() {
+        for (keys, minutes) in [
+            ("", 15),
+            ("pause_s = 14400", 240),
+            ("pause_s = 60\nredial = {busy = \"again in 5 minutes\"}", 5),
+        ] {
+            let spec = campaign(keys).expect("valid");
+            assert_eq!(
+                spec.redial_after(DialResult::Busy),
+                Retry::Again(minutes * 60_000)
+            );
+            assert_eq!(spec.redial_after(DialResult::InvalidNumber), Retry::Done);
+        }
+    }
+
+    #[test]
+    fn mistakes_in_a_campaign_name_line_and_remedy() {
+        for (keys, words) in [
+            ("when = 'last_purchas < today'", "last_purchas"),
+            ("when = 'last_purchase <'", "character"),
+            ("retry = {sooner = \"done\"}", "unknown outcome"),
+            ("retry = {later = \"tomorrow\"}", "again in 2 days"),
+            ("abroad = {1 = \"office\"}", "valid number prefix"),
+            (
+                "from = \"2026-09-02\"\nuntil = \"2026-09-01\"",
+                "ends before",
+            ),
+            ("pace = \"power\"", "predictive"),
+            ("pace = \"predictive\"", "needs a queue"),
+            ("repeat_days = 30", "when"),
+            ("redial = {answered = \"done\"}", "busy, no_answer, machine"),
+            ("redial = {busy = \"never\"}", "valid redial action"),
+        ] {
+            let fault = campaign(keys).expect_err(keys);
+            assert!(
+                fault.contains(words) && fault.contains("site.toml:"),
+                "{fault}"
+            );
+        }
+    }
+}

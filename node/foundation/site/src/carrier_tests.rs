@@ -1,0 +1,172 @@
+//! Trunks whose carrier wants a registration, or certain codecs and keys.
+
+use std::collections::BTreeMap;
+
+use strowger_model::codec::Codec;
+use strowger_model::ids::TrunkName;
+use strowger_model::site::{Account, DialFormat, TrunkAuth, TrunkDtmfMode};
+use strowger_platform::fault::OperatorError;
+
+use super::ParsedSite;
+use crate::read;
+
+/// A site in Berlin with a trunk that has these lines.
+fn site(trunk: &str) -> Result<ParsedSite, OperatorError> {
+    let text = format!(
+        "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+         domain = \"t.example\"\ncountry = \"49\"\n[[trunk]]\nname = \"telco\"\n{trunk}"
+    );
+    let files = [
+        ("telco.secret", &b"geheim 1\r\n"[..]),
+        ("two.secret", b"one\ntwo\n"),
+        ("no.secret", b"\n"),
+    ];
+    let files = files.map(|(name, bytes)| (name.to_owned(), bytes.to_vec()));
+    read("site.toml", &text, &BTreeMap::from(files))
+}
+
+const ACCOUNT: &str = "registrar = \"sip:telco.example\"\nuser = \"co1\"\n\
+    password_file = \"telco.secret\"\n";
+
+#[test]
+fn a_trunk_that_registers_needs_no_addresses() {
+    let read = site(&format!("auth = \"register\"\n{ACCOUNT}")).expect("valid");
+    let telco = TrunkName::from("telco");
+    let trunk = &read.site.trunks[&telco];
+    let account = Account {
+        user: "co1".to_owned(),
+        registrar: Some("sip:telco.example".to_owned()),
+        ..Account::default()
+    };
+    assert_eq!(
+        (trunk.auth, trunk.account.as_ref()),
+        (TrunkAuth::Register, Some(&account))
+    );
+    assert_eq!(trunk.destinations[0].what, "sip:telco.example");
+    assert_eq!(read.accounts[&telco], "geheim 1");
+    assert!(!format!("{:?}", read.site).contains("geheim"));
+    let more = "destinations = [\"sip:192.0.2.50\"]\ndial_as = \"e164\"\nlogin = \"acme-7\"\n\
+                dial_prefix = \"0\"\n";
+    let read = site(&format!("auth = \"both\"\n{ACCOUNT}{more}")).expect("valid");
+    let trunk = &read.site.trunks[&telco];
+    assert_eq!(trunk.destinations.len(), 1);
+    assert_eq!(
+        (trunk.dial_as, &*trunk.dial_prefix),
+        (DialFormat::E164, "0")
+    );
+    let account = trunk.account.as_ref().expect("there");
+    assert_eq!((&*account.user, account.login()), ("co1", "acme-7"));
+}
+
+#[test]
+fn account_stands_in_from_unless_the_site_says_otherwise() {
+    for (lines, account) in [
+        ("auth = \"register\"\n", Some("co1")),
+        ("auth = \"register\"\nfrom = \"caller\"\n", None),
+        ("auth = \"both\"\n", None),
+        ("auth = \"both\"\nfrom = \"account\"\n", Some("co1")),
+    ] {
+        let read = site(&format!("{lines}{ACCOUNT}")).expect(lines);
+        let trunk = &read.site.trunks[&TrunkName::from("telco")];
+        assert_eq!(trunk.account_in_from(), account, "{lines}");
+    }
+}
+
+#[test]
+fn keys_of_an_account_must_fit_together() {
+    for (trunk, words) in [
+        ("auth = \"register\"\n".to_owned(), "requires `registrar`"),
+        (ACCOUNT.to_owned(), "auth = \"register\""),
+        ("registrar = \"sip:a\"\n".to_owned(), "`user`"),
+        ("user = \"co1\"\n".to_owned(), "`password_file`"),
+        ("login = \"acme-7\"\n".to_owned(), "`user`"),
+        ("from = \"account\"\n".to_owned(), "`user`"),
+        ("expires_s = 60\n".to_owned(), "`registrar`"),
+        (
+            "user = \"co1\"\npassword_file = \"telco.secret\"\n".to_owned(),
+            "realm",
+        ),
+        (
+            format!("auth = \"register\"\n{ACCOUNT}").replace("co1", "a b"),
+            "user name",
+        ),
+        (
+            format!("auth = \"register\"\n{ACCOUNT}").replace("sip:telco.example", "telco"),
+            "sip:HOST",
+        ),
+        (
+            format!("auth = \"register\"\n{ACCOUNT}")
+                .replace("telco.example", "a.b;transport=sctp"),
+            "transport=tcp",
+        ),
+        (
+            format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "two.secret"),
+            "on one line",
+        ),
+        (
+            format!("auth = \"register\"\n{ACCOUNT}").replace("telco.secret", "no.secret"),
+            "on one line",
+        ),
+        (
+            "auth = \"digest\"\n".to_owned(),
+            "\"ip\", \"register\" or \"both\"",
+        ),
+    ] {
+        let fault = site(&trunk).map(|_| ()).expect_err(&trunk).to_string();
+        assert!(fault.contains(words), "{fault} says {words}");
+    }
+    let known = "auth = \"ip\"\nuser = \"co1\"\npassword_file = \"telco.secret\"\nrealm = \"r\"\n";
+    site(known).expect("an account without a registration");
+}
+
+#[test]
+fn codecs_and_the_way_of_keys_are_read() {
+    let trunk = |lines: &str| {
+        let mut trunks = site(lines)?.site.trunks;
+        let trunk = trunks.remove(&TrunkName::from("telco")).expect("there");
+        Ok::<_, OperatorError>((trunk.codecs, trunk.keys))
+    };
+    let own = "codecs = [\"alaw\", \"ulaw\"]\nkeys = \"sound\"\n";
+    for (lines, codecs, keys) in [
+        ("", &[][..], TrunkDtmfMode::Events),
+        (own, &[Codec::Pcma, Codec::Pcmu], TrunkDtmfMode::Sound),
+        (
+            "codecs = [\"g722\"]\n",
+            &[Codec::G722],
+            TrunkDtmfMode::Events,
+        ),
+        (
+            "codecs = [\"opus\"]\n",
+            &[Codec::Opus],
+            TrunkDtmfMode::Events,
+        ),
+        ("keys = \"info\"\n", &[], TrunkDtmfMode::Info),
+    ] {
+        assert_eq!(trunk(lines).expect(lines), (codecs.to_vec(), keys));
+    }
+    for (lines, words) in [
+        (
+            "codecs = [\"g729\"]\n",
+            "use \"alaw\", \"ulaw\", \"g722\" or \"opus\"",
+        ),
+        ("codecs = [\"ulaw\", \"ulaw\"]\n", "already exists"),
+        ("keys = \"tones\"\n", "\"events\", \"info\" or \"sound\""),
+    ] {
+        let fault = trunk(lines).expect_err(lines).to_string();
+        assert!(fault.contains(words), "{fault} says {words}");
+    }
+}
+
+#[test]
+fn the_example_in_the_documents_is_a_valid_site() {
+    let page = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../../docs/operators/sip-trunks.md"
+    );
+    let page = std::fs::read_to_string(page).expect("the page is there");
+    let example = page.split("```toml").nth(1).expect("it begins with one");
+    let example = example.split("```").next().unwrap_or_default();
+    let files = BTreeMap::from([("telco.secret".to_owned(), b"geheim\n".to_vec())]);
+    let read = read("site.toml", example, &files).expect("valid");
+    assert_eq!(read.accounts.len(), 1);
+}

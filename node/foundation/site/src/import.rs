@@ -1,0 +1,647 @@
+//! Adds extensions from a table to the active site configuration.
+//!
+//! An import does not change the site's text: imported extensions are stored in
+//! [`Site::imported`] and stay when another text is applied. If the text defines an extension
+//! too, it belongs to the text; an import may then change its password and nothing else.
+//! Likewise, a `[[mailbox]]` takes over an imported voicemail box.
+
+mod follow_me;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering;
+use strowger_formats::table::pbx::{self, User};
+use strowger_formats::table::{Error, Row, Table};
+use strowger_model::ids::{Extension, MailboxName};
+use strowger_model::pbx::follow_me::FollowMeChange;
+use strowger_model::site::{ExtensionSpec, MailboxSpec, Site, Target};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
+
+use super::read::{self, SiteReader};
+use super::sheet::{InvalidSheet, Sheet};
+use super::{describe, range, slips, users};
+use crate::limits;
+
+/// Imported extensions, with their settings and voicemail boxes.
+pub type ImportedExtensions = BTreeMap<Extension, (ExtensionSpec, Option<MailboxSpec>)>;
+
+/// The site after an import.
+#[derive(Clone, Debug, Default)]
+pub struct Import {
+    /// The site.
+    pub site: Site,
+    /// Passwords by extension, as the file gives them.
+    pub passwords: BTreeMap<Extension, String>,
+    /// The file's other extensions, which keep their password or get a generated one.
+    pub passwordless: BTreeSet<Extension>,
+    /// Extensions that are new.
+    pub added: BTreeSet<Extension>,
+    /// Extensions whose settings or voicemail box changed.
+    pub changed: BTreeSet<Extension>,
+    /// Extensions of an earlier import that this one removes.
+    pub removed: BTreeSet<Extension>,
+    /// Rows that were skipped because they are disabled.
+    pub disabled: usize,
+    /// Follow Me settings, to commit once the site is active.
+    pub follow_me: BTreeMap<Extension, FollowMeChange>,
+    /// What was not carried over.
+    pub warnings: Vec<String>,
+}
+
+struct Importer {
+    made: Import,
+    directory: Directory,
+    /// Voicemail boxes that the site file defines.
+    defined: BTreeSet<String>,
+    /// Targets that the site routes to.
+    targets: BTreeSet<String>,
+}
+
+/// Adds the extensions of a table to `site`, whose site file is `text`. With `replace`, extensions of earlier imports
+/// that are not in this table are removed.
+///
+/// # Errors
+/// The invalid rows; nothing is imported then.
+pub fn import(
+    site: &Site,
+    text: &str,
+    sheet: Sheet<'_>,
+    replace: bool,
+) -> Result<Import, InvalidSheet> {
+    let mut importer = Importer {
+        made: Import {
+            site: site.clone(),
+            ..Import::default()
+        },
+        directory: Directory::from_site(site),
+        defined: defined_mailboxes(text),
+        targets: describe::reachable_targets(site),
+    };
+    let limit = limits::EXTENSION_IMPORT_ROWS_MAX;
+    let (mut users, mut warnings) = sheet.read(
+        site,
+        &pbx::extensions(),
+        pbx::require_extensions,
+        limit,
+        |table, row| importer.add(table, row),
+    )?;
+    if replace {
+        importer.remove_unlisted(sheet.file)?;
+    }
+    let mut made = importer.made;
+    let directory = Directory::from_site(&made.site);
+    for user in &mut users {
+        let extension = Extension::from(user.extension.as_str());
+        made.disabled += usize::from(user.is_disabled);
+        if user.is_disabled && made.site.extensions.contains_key(&extension) {
+            user.notes.push("it already exists here and stays active: remove it from the site file, or import with --replace".to_owned());
+        }
+        if let Some(change) = follow_me::change(&made.site, &directory, user) {
+            made.follow_me.insert(extension, change);
+        }
+        warnings.extend(user.warnings(sheet.file));
+    }
+    warnings.extend(crate::phones::phonebook::overflow_warnings(&made.site));
+    Ok(Import { warnings, ..made })
+}
+
+impl Import {
+    /// Leaves out what a cluster below feature level 3 cannot store.
+    pub fn restrict_to_level_2(&mut self) {
+        let mut lists = std::mem::take(&mut self.follow_me)
+            .into_values()
+            .filter_map(|change| change.numbers);
+        let mut has_dropped = lists.any(|list| !list.is_empty());
+        for spec in self.site.extensions.values_mut() {
+            has_dropped |= spec.record.take().is_some();
+            has_dropped |= std::mem::take(&mut spec.is_unlisted);
+        }
+        if has_dropped {
+            self.warnings.push("Follow Me, recording and phonebook columns ignored: import again once all nodes are upgraded".to_owned());
+        }
+    }
+
+    fn lists(&self, extension: &Extension) -> bool {
+        self.passwords.contains_key(extension) || self.passwordless.contains(extension)
+    }
+
+    fn check(&self, user: &User, extension: &Extension) -> Result<(), Error> {
+        read::check_name(&user.extension)
+            .map_err(|why| Error::new(why, "use letters, digits and . - _ + * #"))?;
+        let name = Located {
+            value: user.extension.clone(),
+            place: String::new(),
+        };
+        slips::check_typo(&name).map_err(|fault| Error::new(fault.what, fault.next))?;
+        Err(match self.site.extensions.get(extension) {
+            _ if self.lists(extension) => Error::new(
+                format!("duplicate extension {extension}"),
+                "remove one of the lines",
+            ),
+            _ if user.password.is_none() && user.expects_password => Error::new(
+                "the password is missing",
+                "add a password, or remove the line and use `range` in the site file to generate one",
+            ),
+            Some(spec) if spec.contact.is_some() => Error::new(
+                format!("extension {extension} is a static device and has no password"),
+                "remove the line",
+            ),
+            None if self.site.numbers.contains_key(extension.as_str())
+                || self.site.pages.contains_key(extension.as_str()) =>
+            {
+                Error::new(
+                    format!("{extension} is already a number in the site configuration"),
+                    "use another extension",
+                )
+            }
+            None if self.site.extensions.len() >= limits::EXTENSIONS_MAX => Error::new(
+                "too many extensions",
+                format!("use at most {}", limits::EXTENSIONS_MAX),
+            ),
+            None => return pbx::check_new_extension(extension.as_str()),
+            Some(_) => return Ok(()),
+        })
+    }
+}
+
+impl Importer {
+    fn add(&mut self, table: &Table, row: &Row) -> Result<User, Error> {
+        let mut user = User::read(table, row)?;
+        if user.is_disabled {
+            return Ok(user);
+        }
+        let extension = Extension::from(user.extension.as_str());
+        let made = &mut self.made;
+        made.check(&user, &extension)?;
+        if let Some(number) = &mut user.emergency_caller_id {
+            *number = super::emergency::caller_id(number, "")
+                .map_err(|fault| Error::new(fault.what, fault.next))?;
+        }
+        if let Some(password) = user.password.take() {
+            made.passwords.insert(extension.clone(), password);
+        } else {
+            made.passwordless.insert(extension.clone());
+        }
+        if !made.site.extensions.contains_key(&extension) {
+            made.site.imported.insert(extension.clone());
+            made.added.insert(extension.clone());
+        }
+        if made.site.imported.contains(&extension) {
+            let before = settings(&made.site, &extension);
+            self.configure(table, &mut user, before.0.clone());
+            self.configure_voicemail(table, &mut user);
+            if settings(&self.made.site, &extension) != before {
+                self.made.changed.insert(extension);
+            }
+        } else if user.voicemail
+            || user.name.is_some()
+            || user.caller_id.is_some()
+            || user.emergency_caller_id.is_some()
+            || user.pickup.is_some()
+            || user.record.is_some()
+            || user.is_unlisted
+        {
+            user.notes.push("name, caller IDs, recording, listing, pickup group and voicemail ignored: the site file defines this extension".to_owned());
+        }
+        Ok(user)
+    }
+
+    /// An empty cell clears a setting; an absent column keeps it.
+    fn configure(&mut self, table: &Table, user: &mut User, mut spec: ExtensionSpec) {
+        let site = &mut self.made.site;
+        if table.has("name") || table.has("first_name") || table.has("last_name") {
+            spec.name.clone_from(&user.name);
+        }
+        if table.has("pickup") || table.has("call_group") {
+            spec.pickup.clone_from(&user.pickup);
+        }
+        if User::has_recording_column(table) {
+            spec.record = users::record_rule(user);
+        }
+        if table.has("unlisted") {
+            spec.is_unlisted = user.is_unlisted;
+        }
+        if table.has("emergency_caller_id") {
+            spec.emergency_caller_id
+                .clone_from(&user.emergency_caller_id);
+        }
+        if let Some(written) = &user.caller_id {
+            match numbering::strip_separators(written).filter(|number| users::is_own_number(site, &self.directory, number)) {
+                Some(number) => spec.caller_id = Some(number),
+                None => user.notes.push(format!("caller ID \"{written}\" ignored: it must match a [[number]] or a trunk's caller_id")),
+            }
+        } else if table.has("caller_id") {
+            spec.caller_id = None;
+        }
+        site.extensions
+            .insert(Extension::from(user.extension.as_str()), spec);
+    }
+
+    fn configure_voicemail(&mut self, table: &Table, user: &mut User) {
+        let name = MailboxName::from(user.extension.as_str());
+        let boxes = &mut self.made.site.mailboxes.all;
+        let is_removed = !user.voicemail && table.has("voicemail") && boxes.contains_key(&name);
+        let is_target = self.targets.contains(&format!("mailbox:{name}"));
+        if self.defined.contains(&user.extension) || is_removed && is_target {
+            if user.voicemail || is_removed {
+                user.notes.push("voicemail columns ignored: the site file defines or routes to this voicemail box".to_owned());
+            }
+        } else if is_removed {
+            boxes.remove(&name);
+            user.notes
+                .push("voicemail is off, so its voicemail box is removed".to_owned());
+        } else if user.voicemail || boxes.contains_key(&name) {
+            let spec = boxes.entry(name).or_insert_with(|| users::mailbox(user));
+            if table.has("voicemail_pin") {
+                spec.pin.clone_from(&user.pin);
+            }
+            if table.has("voicemail_email") {
+                spec.email.clone_from(&user.email);
+            }
+        }
+    }
+
+    fn remove_unlisted(&mut self, file: &str) -> Result<(), OperatorError> {
+        let made = &mut self.made;
+        let rest: BTreeSet<Extension> = made
+            .site
+            .imported
+            .iter()
+            .filter(|one| !made.lists(one))
+            .cloned()
+            .collect();
+        for extension in &rest {
+            let mailbox = format!("mailbox:{extension}");
+            let is_referenced =
+                self.targets.contains(&mailbox) || self.defined.contains(extension.as_str());
+            if let Some(user) = user_of(&made.site, extension).or(is_referenced.then_some(mailbox))
+            {
+                let what =
+                    format!("extension {extension} is missing from the file, but {user} uses it");
+                let next = "keep it in the file, or first remove the reference from the site configuration";
+                return Err(
+                    OperatorError::new(code::SITE_REFERENCE, what, next).at(file.to_owned())
+                );
+            }
+            made.site.extensions.remove(extension);
+            made.site.imported.remove(extension);
+            made.site
+                .mailboxes
+                .all
+                .remove(&MailboxName::from(extension.as_str()));
+        }
+        made.removed = rest;
+        Ok(())
+    }
+}
+
+fn settings(site: &Site, extension: &Extension) -> (ExtensionSpec, Option<MailboxSpec>) {
+    let mailbox = site
+        .mailboxes
+        .all
+        .get(&MailboxName::from(extension.as_str()));
+    (
+        site.extensions.get(extension).cloned().unwrap_or_default(),
+        mailbox.cloned(),
+    )
+}
+
+/// The stored site does not record where a voicemail box came from, so the site file has to tell.
+fn defined_mailboxes(text: &str) -> BTreeSet<String> {
+    let table = text.parse::<toml::Table>().unwrap_or_default();
+    let mut names = BTreeSet::new();
+    for section in table
+        .get("mailbox")
+        .and_then(toml::Value::as_array)
+        .into_iter()
+        .flatten()
+    {
+        let written = |key: &str| section.get(key).and_then(toml::Value::as_str);
+        names.extend(
+            written("extension")
+                .and_then(|text| range::expand(text).ok())
+                .unwrap_or_default(),
+        );
+        names.extend(written("queue").map(str::to_owned));
+    }
+    names
+}
+
+/// What was imported into `site`, whose site file is `text`.
+pub fn imported_extensions(site: &Site, text: &str) -> ImportedExtensions {
+    if site.imported.is_empty() {
+        return ImportedExtensions::new();
+    }
+    let defined = defined_mailboxes(text);
+    let entries = site.imported.iter().map(|extension| {
+        let (spec, mailbox) = settings(site, extension);
+        (
+            extension.clone(),
+            (
+                spec,
+                mailbox.filter(|_| !defined.contains(extension.as_str())),
+            ),
+        )
+    });
+    entries.collect()
+}
+
+impl SiteReader<'_> {
+    /// Adds the imported extensions, so that the remaining sections can refer to them.
+    pub(super) fn carry_over(
+        &mut self,
+        imported: &ImportedExtensions,
+    ) -> Result<(), OperatorError> {
+        let site = &mut self.read.site;
+        carry_over(site, imported)?;
+        let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
+        for (extension, (spec, mailbox)) in imported {
+            if !site.imported.contains(extension) {
+                continue;
+            }
+            // A password is generated only where it is missing.
+            self.read.generated.insert(extension.clone());
+            let place = format!("caller ID of imported extension {extension}");
+            self.shown
+                .extend(spec.caller_id.clone().map(|value| Located { value, place }));
+            if defined.contains(extension.as_str()) {
+                site.mailboxes
+                    .all
+                    .remove(&MailboxName::from(extension.as_str()));
+            } else if mailbox.is_some() {
+                self.mailboxes.push(extension.to_string());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The agent or number that refers to an extension, as a text.
+fn user_of(site: &Site, extension: &Extension) -> Option<String> {
+    let agent = site
+        .agents
+        .iter()
+        .find(|(_, spec)| spec.extension.as_ref() == Some(extension))
+        .map(|(id, _)| format!("agent {id}"));
+    let page = site
+        .pages
+        .iter()
+        .find(|(_, spec)| spec.members.contains(extension) || spec.callers.contains(extension));
+    let page = page.map(|(number, _)| format!("paging group {number}"));
+    let target = Target::Extension(extension.clone());
+    let is_member = !site.mailboxes.shared_with(extension).is_empty();
+    let is_operator = site
+        .mailboxes
+        .operators()
+        .any(|operator| *operator == target);
+    let mailbox = (is_member || is_operator).then(|| "a voicemail box".to_owned());
+    agent.or(page).or(mailbox).or_else(|| {
+        let mut numbers = site.numbers.iter();
+        let number = numbers.find(|(_, spec)| spec.target == target);
+        number.map(|(number, _)| format!("number {number}"))
+    })
+}
+
+/// Keeps in `site` the extensions that were imported into `current`, unless the text of `site`
+/// defines them.
+///
+/// # Errors
+/// A [`OperatorError`] if an imported extension is now a number of the site.
+pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), OperatorError> {
+    for (extension, (spec, mailbox)) in imported {
+        if site.extensions.contains_key(extension) {
+            continue;
+        }
+        if site.numbers.contains_key(extension.as_str()) {
+            return Err(number_taken(extension.as_str()));
+        }
+        if let Some(mailbox) = mailbox {
+            site.mailboxes
+                .all
+                .entry(mailbox.owner.mailbox())
+                .or_insert_with(|| mailbox.clone());
+        }
+        site.extensions.insert(extension.clone(), spec.clone());
+        site.imported.insert(extension.clone());
+    }
+    Ok(())
+}
+
+fn number_taken(number: &str) -> OperatorError {
+    let what = format!("number {number} is an imported extension");
+    let next =
+        "use another number, or remove the extension with `strowger extension import --replace`";
+    OperatorError::new(code::SITE_DUPLICATE, what, next)
+}
+
+/// The error if a number of the text is the same as an imported extension.
+pub(super) fn check_number(
+    number: &Located<String>,
+    imported: &BTreeSet<Extension>,
+) -> Option<OperatorError> {
+    imported
+        .contains(&Extension::from(number.value.as_str()))
+        .then(|| number_taken(&number.value).at(number.place.clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SITE: &str = "[cluster]\nservice_addresses = [\"127.0.0.1\"]\n[tenant]\n\
+        name = \"demo\"\ndomain = \"demo.invalid\"\ndigest = [\"MD5\"]\n\
+        [[extension]]\nrange = \"1001-1003\"\n\
+        [[extension]]\nrange = \"b1\"\ncontact = \"sip:{id}@127.0.0.60\"\n\
+        [[queue]]\nname = \"main\"\n[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\n";
+
+    fn site() -> Site {
+        let read = super::super::read("site.toml", SITE, &BTreeMap::new());
+        read.expect("valid").site
+    }
+
+    fn names(set: &BTreeSet<Extension>) -> Vec<&str> {
+        set.iter().map(Extension::as_str).collect()
+    }
+
+    fn import(
+        site: &Site,
+        file: &str,
+        bytes: &[u8],
+        replace: bool,
+    ) -> Result<Import, OperatorError> {
+        Ok(super::import(site, SITE, Sheet::new(file, bytes), replace)?)
+    }
+
+    #[test]
+    fn every_invalid_row_has_its_original_line() {
+        let sheet = Sheet {
+            file: "u.xlsx",
+            bytes: b"extension,password\n4008,a\n51,b\n52,\n",
+            lines: &[4, 5, 9],
+        };
+        let invalid = super::import(&site(), SITE, sheet, false).expect_err("two rows");
+        assert_eq!(
+            Vec::from_iter(invalid.rows.iter().map(|row| row.line)),
+            [4, 9]
+        );
+    }
+
+    #[test]
+    fn freepbx_emergency_cid_is_imported_or_rejected() {
+        let csv = b"extension,secret,emergency_cid\n51,a,Depot <040 555099>\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(
+            made.site
+                .emergency_caller_id(&"51".into())
+                .expect("imported"),
+            "040555099"
+        );
+        let fault = import(
+            &site(),
+            "u.csv",
+            b"extension,secret,emergency_cid\n51,a,depot\n",
+            false,
+        )
+        .expect_err("not a number");
+        assert_eq!(fault.place.as_deref(), Some("u.csv:2"));
+    }
+
+    #[test]
+    fn a_disabled_extension_is_not_activated() {
+        let csv = b"Number,AuthPassword,Disabled,RecordCalls,HideInPhonebook\n51,a,0,1,1\n52,,1,0,0\n1001,b,1,0,0\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(names(&made.added), ["51"]);
+        assert_eq!((made.disabled, made.passwords.len()), (2, 1));
+        let (spec, _) = settings(&made.site, &"51".into());
+        assert!(spec.is_unlisted && spec.record.is_some());
+        let warnings = made.warnings.concat();
+        assert!(warnings.contains("u.csv:3: extension 52: not imported"));
+        assert!(warnings.contains("extension 1001: it already exists"));
+        let (users, warnings) = users::read_table(&site(), "u.csv", csv).expect("valid");
+        assert_eq!((users.len(), warnings.len(), users[0].record), (1, 2, None));
+    }
+
+    #[test]
+    fn follow_me_keeps_the_numbers_that_can_be_dialled() {
+        let csv = b"extension,secret,findmefollow_grplist,findmefollow_enabled,findmefollow_pre_ring,findmefollow_needsconf\n\
+            51,a,51-52-5550123#-52,yes,7,CHECKED\n52,b,52-1001,,0,\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        let wanted =
+            [("52", true, 7_000), ("1001", false, 0)].map(|(to, on, delay_ms)| FollowMeChange {
+                enabled: Some(on),
+                numbers: Some(vec![to.to_owned()]),
+                delay_ms: Some(delay_ms),
+                ring_ms: None,
+                confirm: Some(on),
+            });
+        assert_eq!(Vec::from_iter(made.follow_me.into_values()), wanted);
+        assert!(made.warnings.concat().contains("\"5550123\" ignored"));
+    }
+
+    #[test]
+    fn imported_settings_survive_apply_and_password_resets() {
+        let csv =
+            b"extension,secret,name,outboundcid,voicemail_vmpwd\n51,a,Ida,4008,0815\n52,b,,4009,\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert!(
+            made.warnings
+                .concat()
+                .contains("u.csv:3: extension 52: caller ID")
+        );
+        let made =
+            import(&made.site, "u.csv", b"extension,password\n51,c\n", false).expect("valid");
+        let apply = |text: &str, imported: ImportedExtensions| {
+            crate::read_with_imports("site.toml", text, &BTreeMap::new(), &imported)
+                .expect("valid")
+                .site
+        };
+        let applied = apply(SITE, imported_extensions(&made.site, SITE));
+        let (spec, mailbox) = settings(&applied, &Extension::from("51"));
+        assert_eq!(
+            (spec.name.as_deref(), spec.caller_id.as_deref()),
+            (Some("Ida"), Some("4008"))
+        );
+        assert_eq!(mailbox.expect("kept").pin.as_deref(), Some("0815"));
+        let text = format!("{SITE}[[mailbox]]\nextension = \"51\"\n");
+        let defined = apply(&text, imported_extensions(&applied, SITE));
+        assert!(
+            apply(SITE, imported_extensions(&defined, &text))
+                .mailboxes
+                .all
+                .is_empty()
+        );
+        let replaced =
+            import(&applied, "u.csv", b"extension,password\n52,b\n", true).expect("valid");
+        assert!(replaced.site.mailboxes.all.is_empty());
+    }
+
+    #[test]
+    fn new_ones_are_added_and_those_of_the_text_stay_its_own() {
+        let csv = b"extension,password\n5001,a\n1002,b\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        assert_eq!(names(&made.added), ["5001"]);
+        assert_eq!(names(&made.site.imported), ["5001"]);
+        assert_eq!(made.passwords.len(), 2);
+        assert_eq!(made.site.extensions.len(), 5);
+        let more = import(&made.site, "u.csv", b"extension,password\n5002,c\n", false);
+        let more = more.expect("valid");
+        assert_eq!(names(&more.site.imported), ["5001", "5002"]);
+        let fewer = import(&more.site, "u.csv", b"extension,password\n5002,c\n", true);
+        let fewer = fewer.expect("valid");
+        assert_eq!(names(&fewer.removed), ["5001"]);
+        assert_eq!(names(&fewer.site.imported), ["5002"]);
+        assert_eq!(fewer.site.extensions.len(), 5, "the text's stay");
+    }
+
+    #[test]
+    fn each_mistake_names_its_line_and_imports_nothing() {
+        let table = [
+            ("5001,a\n5002\n", "u.csv:3", "password is missing"),
+            ("5001,a\n5002,\n", "u.csv:3", "password is missing"),
+            ("5001,a\n5001,b\n", "u.csv:3", "duplicate"),
+            ("b1,a\n", "u.csv:2", "static device"),
+            ("5001,a\n4008,b\n", "u.csv:3", "number in the site"),
+            ("3.001,a\n", "u.csv:2", "whole number"),
+            ("NaN,a\n", "u.csv:2", "whole number"),
+            ("5 1,a\n", "u.csv:2", "not a valid name"),
+        ];
+        for (rows, place, words) in table {
+            let csv = format!("extension,password\n{rows}");
+            let fault = import(&site(), "u.csv", csv.as_bytes(), false).expect_err(words);
+            assert_eq!(fault.place.as_deref(), Some(place), "{fault}");
+            assert_eq!(&*fault.code, code::SITE_CSV);
+            assert!(fault.to_string().contains(words), "{fault}");
+        }
+        let mut many = String::from("extension,password\n");
+        for n in 0..=limits::EXTENSION_IMPORT_ROWS_MAX {
+            many += &format!("x{n},a\n");
+        }
+        assert!(import(&site(), "u.csv", many.as_bytes(), false).is_err());
+    }
+
+    #[test]
+    fn new_site_text_keeps_imported_extensions() {
+        let csv = b"extension,password\n5001,a\n5002,b\n";
+        let made = import(&site(), "u.csv", csv, false).expect("valid");
+        let imported = &imported_extensions(&made.site, SITE);
+        let apply = |text: &str| {
+            super::super::read_with_imports("site.toml", text, &BTreeMap::new(), imported)
+        };
+        let agent = "[[agent]]\nid = \"a1\"\nextension = \"5001\"\nqueues = [\"main\"]\n";
+        let named = apply(&format!("{SITE}{agent}")).expect("valid");
+        assert_eq!(names(&named.site.imported), ["5001", "5002"]);
+        assert!(named.generated.contains(&Extension::from("5001")));
+        let left_out = import(&named.site, "u.csv", b"extension,password\n5002,b\n", true);
+        let fault = left_out.expect_err("an agent works there");
+        assert!(fault.to_string().contains("agent a1"), "{fault}");
+        let written = apply(&SITE.replace("1001-1003", "5001-5001")).expect("valid");
+        assert_eq!(names(&written.site.imported), ["5002"], "now the text's");
+        let taken = apply(&SITE.replace("4008", "5002")).expect_err("taken");
+        assert_eq!(&*taken.code, code::SITE_DUPLICATE);
+        let line = SITE.lines().position(|line| line.starts_with("number"));
+        let place = line.map(|line| format!("site.toml:{}", line + 1));
+        assert_eq!(taken.place, place);
+    }
+}

@@ -1,0 +1,107 @@
+//! Tests of all keys together: operators are told when one changes, commands send the files that they name, and examples
+//! can be copied.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_api::SITE_FILE_KEYS;
+
+use super::diff::difference;
+use super::read;
+use super::reference::reference;
+use super::reference::tests::{example, files};
+
+/// Leaves out each key and each section of the examples once. If the site is another one then, `site apply --dry-run`
+/// has to say so.
+#[test]
+fn no_key_changes_the_site_without_a_word() {
+    let (text, files) = (example(), files());
+    let site = |lines: &[&str]| {
+        let read = read("site.toml", &lines.join("\n"), &files);
+        read.map(|read| read.site)
+    };
+    let lines: Vec<&str> = text.lines().collect();
+    let whole = site(&lines).expect("valid");
+    let mut told = 0;
+    for (first, line) in lines.iter().enumerate() {
+        if line.is_empty() || line.starts_with("# or ") {
+            continue;
+        }
+        let length = if line.starts_with('[') {
+            let rest = lines.iter().skip(first + 1);
+            1 + rest.take_while(|line| !line.starts_with('[')).count()
+        } else {
+            1
+        };
+        let mut others = lines.clone();
+        others.drain(first..first + length);
+        // Many cannot be left out, because the site needs them or names them elsewhere.
+        let Ok(mut other) = site(&others) else {
+            continue;
+        };
+        if line.starts_with("[[language]]") {
+            // No text is in that language, so all that changes is which files are kept.
+            (other.blobs, other.files) = (whole.blobs.clone(), whole.files.clone());
+        }
+        if other != whole {
+            let mut changes = difference(Some(&whole), &other).lines;
+            // The example may be what holds without the key. Then another number has to be told.
+            let number = line.split_once(" = ").and_then(|(key, number)| {
+                let number: u64 = number.parse().ok()?;
+                Some([number + 1, number - 1].map(|number| format!("{key} = {number}")))
+            });
+            let is_silent = changes.is_empty();
+            for changed in number.iter().flatten().filter(|_| is_silent) {
+                let mut others = lines.clone();
+                others[first] = changed;
+                if let Ok(other) = site(&others) {
+                    changes = difference(Some(&whole), &other).lines;
+                    break;
+                }
+            }
+            let next = "add `.display_with(…)` to the key, or its section to diff.rs";
+            assert!(!changes.is_empty(), "nobody is told of {line}: {next}");
+            told += 1;
+        }
+    }
+    assert!(told > 50, "only {told} of the examples can be left out");
+}
+
+/// The examples of mailboxes and of numbers that people outside see can be copied into a new site as they are.
+#[test]
+fn examples_on_the_pages_fit_into_a_new_site() {
+    let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs");
+    let page = |name: &str| std::fs::read_to_string(format!("{docs}/{name}")).expect(name);
+    for (name, heading) in [
+        ("operators/voicemail.md", "# Voicemail"),
+        ("operators/outbound-routing.md", "## Caller ID"),
+    ] {
+        let text = page(name);
+        let (_, rest) = text.split_once(heading).expect(heading);
+        let example = rest.split("```toml\n").nth(1).expect("an example");
+        let example = example.split("```").next().unwrap_or_default();
+        let site = format!("{}\n{example}", page("small-company.toml"));
+        read("site.toml", &site, &BTreeMap::new()).expect(name);
+    }
+}
+
+/// `strowger site apply` finds the files to send by their keys.
+#[test]
+fn commands_know_the_keys_that_name_files() {
+    let (text, files) = (example(), files());
+    let lines = text.lines().map(|line| line.trim_start_matches("# or "));
+    let written = lines.filter_map(|line| line.split_once(" = "));
+    let named = written.filter(|(_, value)| files.contains_key(value.trim_matches('"')));
+    let named: BTreeSet<&str> = named.map(|(key, _)| key).collect();
+    for key in &named {
+        let is_known = SITE_FILE_KEYS.contains(key);
+        assert!(
+            is_known,
+            "add `{key}` to SITE_FILE_KEYS in node/interfaces/api/src/sites.rs"
+        );
+    }
+    let page = reference();
+    for key in SITE_FILE_KEYS {
+        let row = format!("| `{key}` |");
+        assert!(page.contains(&row), "no section has `{key}`");
+    }
+}

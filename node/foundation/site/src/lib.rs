@@ -1,0 +1,227 @@
+//! The site file: turns TOML, and the files it names, into a validated [`Site`], which can be applied
+//! without further checks.
+//!
+//! Every error names file and line. Passwords leave this module only in [`ParsedSite`]. Nothing
+//! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_with_tts`]).
+
+mod account;
+mod campaign;
+mod campaign_content;
+mod campaign_limits;
+mod carrier;
+mod carrier_cost;
+mod case_actions;
+mod cases;
+mod centre;
+mod chat;
+mod client;
+mod client_content;
+mod codes;
+mod connector;
+mod contact;
+mod copy;
+mod credential;
+mod crm;
+pub mod describe;
+mod device;
+mod dialer;
+pub mod diff;
+pub mod edit;
+mod email;
+mod email_intake;
+pub mod emergency;
+mod fax;
+pub mod files;
+mod flow_test;
+mod foreign;
+mod holiday;
+pub mod hours;
+pub mod import;
+pub mod kept;
+mod keys;
+mod kinds;
+mod kpi;
+mod language;
+pub mod lead_zones;
+pub mod limit;
+pub mod limits;
+mod look_up;
+mod mailbox;
+pub mod mistakes;
+mod naming;
+mod network;
+mod night_mode;
+mod own_crm;
+mod paging;
+mod parking;
+pub mod phones;
+mod premium;
+mod price;
+mod privacy;
+mod provisioning;
+mod public;
+mod quality;
+pub mod range;
+mod read;
+pub mod record_kind;
+mod recording;
+pub mod reference;
+mod report;
+mod ring_group;
+mod ringing;
+mod room;
+mod route;
+#[cfg(test)]
+mod route_tests;
+mod saved_report;
+mod say;
+pub mod screen_pop_url;
+mod script;
+pub mod script_versions;
+mod secret;
+mod secure;
+pub mod sheet;
+mod slips;
+mod sms;
+pub mod sound;
+pub mod sources;
+mod standing;
+mod station;
+mod stream;
+mod tables;
+mod target;
+mod training;
+mod transcription;
+mod treatment;
+mod trunk;
+pub mod users;
+pub mod walk;
+pub mod warnings;
+mod web;
+mod webhook;
+mod whole;
+mod words;
+mod workplace;
+pub mod zones;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_audio::speech::tts::of_site::{StubSynthesizer, Synthesizer};
+use strowger_model::ids::{BlobId, Extension, LookUpName, TrunkName, WebhookName};
+use strowger_model::site::Site;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Section, TomlErrorCodes, TomlSource};
+
+pub use self::keys::NewestKey;
+use self::mistakes::SiteErrors;
+
+use crate::naming::value_error;
+
+/// A site as read from its files.
+#[derive(Clone, Debug, Default)]
+pub struct ParsedSite {
+    /// The validated site.
+    pub site: Site,
+    /// Its text.
+    pub text: String,
+    /// Passwords named by CSV files.
+    pub passwords: BTreeMap<Extension, String>,
+    /// Passwords of accounts at carriers, by trunk.
+    pub accounts: BTreeMap<TrunkName, String>,
+    /// Secrets for the hosts where the exchange looks something up, or copies it.
+    pub look_ups: BTreeMap<LookUpName, String>,
+    /// Secrets with which events are signed.
+    pub webhooks: BTreeMap<WebhookName, String>,
+    /// Extensions that need a generated password, unless they have a secret already.
+    pub generated: BTreeSet<Extension>,
+    /// Warnings about keys and table columns that are accepted but have no effect.
+    pub ineffective: Vec<String>,
+    /// The key that needs the highest feature level.
+    pub newest_key: Option<NewestKey>,
+    /// Sound files by content.
+    pub blobs: BTreeMap<BlobId, Vec<u8>>,
+}
+
+const CODES: TomlErrorCodes = TomlErrorCodes {
+    syntax: code::SITE_SYNTAX,
+    unknown: code::SITE_UNKNOWN_KEY,
+    value: code::SITE_VALUE,
+    foreign: foreign::equivalent_key,
+};
+
+/// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by
+/// the path written in it.
+///
+/// # Errors
+/// The first mistake found, with file and line.
+pub fn read(
+    file: &str,
+    text: &str,
+    attachments: &BTreeMap<String, Vec<u8>>,
+) -> Result<ParsedSite, OperatorError> {
+    read_with_imports(file, text, attachments, &BTreeMap::new())
+}
+
+/// Like [`read`], for an exchange that has these imported extensions: they stay, and the text
+/// may refer to them.
+///
+/// # Errors
+/// The first mistake found, with file and line.
+pub fn read_with_imports(
+    file: &str,
+    text: &str,
+    attachments: &BTreeMap<String, Vec<u8>>,
+    imported: &import::ImportedExtensions,
+) -> Result<ParsedSite, OperatorError> {
+    read_collecting_errors(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
+}
+
+/// Like [`read_with_imports`], but tells every mistake.
+///
+/// # Errors
+/// The mistakes found, each with file and line.
+pub fn read_collecting_errors(
+    file: &str,
+    text: &str,
+    attachments: &BTreeMap<String, Vec<u8>>,
+    imported: &import::ImportedExtensions,
+) -> Result<ParsedSite, SiteErrors> {
+    read_with_tts(file, text, attachments, imported, &StubSynthesizer)
+}
+
+/// Like [`read_collecting_errors`], for a site that callers will hear: its texts are spoken. The other functions give
+/// them a sound that stands for it.
+///
+/// # Errors
+/// The mistakes found, each with file and line.
+pub fn read_with_tts(
+    file: &str,
+    text: &str,
+    attachments: &BTreeMap<String, Vec<u8>>,
+    imported: &import::ImportedExtensions,
+    speaks: &dyn Synthesizer,
+) -> Result<ParsedSite, SiteErrors> {
+    if text.len() > limits::SITE_TEXT_BYTES_MAX {
+        let what = format!("the site file is too large ({} bytes)", text.len());
+        let next = format!("use at most {}", limits::SITE_TEXT_BYTES_MAX);
+        return Err(value_error(what, next, file).into());
+    }
+    let source = TomlSource::new(file, text, CODES, &[]);
+    let parsed = source.parse()?;
+    let root = Section::new(&source, "the site file", Some(parsed.get_ref()), 0);
+    let mut read = read::read_site(root, attachments, imported, speaks)?;
+    read.text = text.to_owned();
+    kept::store_attachments(&mut read, attachments);
+    Ok(read)
+}
+
+#[cfg(test)]
+mod carrier_tests;
+#[cfg(test)]
+mod hours_tests;
+#[cfg(test)]
+mod keys_tests;
+#[cfg(test)]
+mod outside_tests;
+#[cfg(test)]
+mod tests;

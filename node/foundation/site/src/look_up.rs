@@ -1,0 +1,392 @@
+//! Places where flows look something up, as a site file names them.
+
+use std::net::IpAddr;
+
+use axum::http::Uri;
+use strowger_model::ids::LookUpName;
+use strowger_model::limits::LOOK_UP_FIELDS;
+use strowger_model::site::{LookupSource, LookupSpec};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::http_client::parse_ca_certificates;
+use strowger_platform::lookup::http::KEY;
+use strowger_platform::toml_reader::Located;
+
+use super::credential::api_token;
+use super::keys::{SiteKey, fill};
+use super::read::{
+    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+};
+use super::words;
+use crate::limits;
+
+type LookUpKey = SiteKey<LookupSpec>;
+
+pub(super) const LOOK_UP: &[LookUpKey] = &[
+    LookUpKey::manual("name", "\"orders\"", "lookup name, referenced by `look_up` in a flow").since(1).required(),
+    LookUpKey::text(
+        "url",
+        "\"https://crm.example/orders/{key}\"",
+        "URL that returns a JSON object; `{key}` expands to the lookup key",
+        |_, spec, text| {
+            check_url(&text)?;
+            spec.from = LookupSource::Url(text.value);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|spec| match &spec.from {
+        LookupSource::Url(url) => url.clone(),
+        LookupSource::Customers | LookupSource::Line(_) => "none".to_owned(),
+    }),
+    LookUpKey::text(
+        "from",
+        "\"customers\"",
+        "searches the built-in CRM by ID or number; the only value is `customers`",
+        |_, spec, text| {
+            if text.value != "customers" {
+                let next = "set from = \"customers\", or use `url` or `line`";
+                return Err(invalid_value(&text, "a valid lookup source", next));
+            }
+            spec.from = LookupSource::Customers;
+            Ok(())
+        },
+    ).since(1)
+    .alternative_to("url"),
+    LookUpKey::text(
+        "line",
+        "\"192.0.2.70:4780\"",
+        "host and port of a [line protocol](../integrators/line-protocol.md) server",
+        |_, spec, text| {
+            check_address(&text)?;
+            spec.from = LookupSource::Line(text.value);
+            Ok(())
+        },
+    ).since(1)
+    .alternative_to("from")
+    .display_with(|spec| match &spec.from {
+        LookupSource::Line(address) => address.clone(),
+        LookupSource::Customers | LookupSource::Url(_) => "none".to_owned(),
+    }),
+    LookUpKey::texts(
+        "fields",
+        "[\"id\", \"state\", \"total\"]",
+        "response fields that become flow variables; `customer.name` is the field `name` nested in `customer`",
+        |_, spec, texts| {
+            for text in texts {
+                validate_name(&text)?;
+                if spec.fields.contains(&text.value) {
+                    return Err(duplicate("field", &text));
+                }
+                if spec.fields.len() >= LOOK_UP_FIELDS {
+                    let next = format!("use at most {LOOK_UP_FIELDS}");
+                    return Err(value_error("too many fields", next, text.place));
+                }
+                spec.fields.push(text.value);
+            }
+            Ok(())
+        },
+    ).since(1)
+    .required()
+    .display_with(|spec| words::list(&spec.fields)),
+    LookUpKey::manual(
+        "secret_file",
+        "\"orders.secret\"",
+        "file containing only the bearer token for `url` or the shared secret for `line`; stored \
+         encrypted and never displayed",
+    ).since(1)
+    .display_with(|spec| words::secret(spec.has_secret)),
+    LookUpKey::text(
+        "ca_file",
+        "\"company-ca.pem\"",
+        "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
+        |reading, spec, path| {
+            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
+            Ok(())
+        },
+    ).since(1)
+    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+    LookUpKey::number(
+        "at_once",
+        "8",
+        1..=32,
+        "maximum concurrent requests per node; further requests are queued",
+        |spec| &mut spec.at_once,
+    ).since(1),
+    LookUpKey::seconds(
+        "keep_s",
+        "60",
+        0..=86_400,
+        "cache TTL per key; 0 = no caching",
+        |spec| &mut spec.keep_ms,
+    ).since(1),
+];
+
+/// The first digits of the hash of certificates: enough to see that they changed.
+pub(super) fn ca_fingerprint(pem: Option<&String>) -> String {
+    words::optional(pem.map(|pem| words::short_hash(pem)))
+}
+
+/// Checks an address that is asked about keys. Nothing that callers type may choose the host.
+fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
+    let (scheme, rest) = text.value.split_once("://").unwrap_or_default();
+    let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let behind = rest.get(host.len()..).unwrap_or_default();
+    let asks = behind.contains(KEY) && !behind.replace(KEY, "").contains(['{', '}', '#']);
+    let is_plain = !host.is_empty() && !host.contains(['@', '{', '}']);
+    let is_uri = text.value.replace(KEY, "0").parse::<Uri>().is_ok();
+    if ["http", "https"].contains(&scheme) && is_plain && asks && is_uri {
+        return Ok(());
+    }
+    let next = "use a URL such as https://crm.example/orders/{key}";
+    Err(invalid_value(text, "a URL with {key} after the host", next))
+}
+
+/// Checks `HOST:PORT`.
+pub(super) fn check_address(text: &Located<String>) -> Result<(), OperatorError> {
+    let is_host = |host: &str| {
+        let bare = host
+            .strip_prefix('[')
+            .and_then(|host| host.strip_suffix(']'));
+        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+        match bare {
+            Some(bare) => bare.parse::<IpAddr>().is_ok(),
+            None => (1..=253).contains(&host.len()) && host.bytes().all(is_name),
+        }
+    };
+    let fits = |(host, port): (&str, &str)| {
+        is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0)
+    };
+    if text.value.rsplit_once(':').is_some_and(fits) {
+        return Ok(());
+    }
+    Err(invalid_value(
+        text,
+        "a valid host:port",
+        "use a value such as 192.0.2.70:4780",
+    ))
+}
+
+/// The certificates in a file, as the site keeps them.
+pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
+    let fault = |why: &str| {
+        let what = format!("invalid CA file \"{}\": {why}", path.value);
+        let next = "provide the CA certificate in PEM format";
+        OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone())
+    };
+    if bytes.len() > limits::AUTHORITY_BYTES_MAX {
+        return Err(fault("it is too large"));
+    }
+    let text = std::str::from_utf8(bytes).map_err(|_| fault("it is not a text file"))?;
+    let found = parse_ca_certificates(text).map_err(|why| fault(&why))?;
+    let mut roots = rustls::RootCertStore::empty();
+    for certificate in found {
+        roots
+            .add(certificate)
+            .map_err(|why| fault(&why.to_string()))?;
+    }
+    if roots.is_empty() {
+        return Err(fault("it contains no certificate"));
+    }
+    Ok(text.to_owned())
+}
+
+/// True if a secret can be read on the way to this address by others.
+pub(super) fn is_cleartext(url: &str) -> bool {
+    let uri = url.replace(KEY, "0").parse::<Uri>().unwrap_or_default();
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let is_here = host
+        .parse::<IpAddr>()
+        .is_ok_and(|address| address.is_loopback());
+    matches!(uri.scheme_str(), Some("http" | "ws")) && !is_here
+}
+
+/// True for `HOST:PORT` at the machine itself.
+pub(super) fn is_loopback(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_matches(['[', ']']);
+    let address = host.parse::<IpAddr>();
+    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+}
+
+impl SiteReader<'_> {
+    /// Reads `[[look_up]]`.
+    pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = LookupSpec::default();
+        fill(&[LOOK_UP], self, &mut part, &mut spec)?;
+        let name = read_name(&mut part, "name")?;
+        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
+        let own = ["secret_file", "ca_file"].map(|key| part.key_location(key));
+        if let Some(place) = own.into_iter().flatten().next()
+            && spec.from == LookupSource::Customers
+        {
+            let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
+            return fault(what, "remove it, or use `url` or `line`", place);
+        }
+        if let Some(path) = part.text("secret_file")? {
+            if matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url)) {
+                let what = "the secret would be sent unencrypted";
+                return fault(what, "use an https URL", path.place);
+            }
+            let secret = api_token(&path, self.attachment(&path)?)?;
+            let own = LookUpName::from(name.value.as_str());
+            self.read.look_ups.insert(own, secret);
+            spec.has_secret = true;
+        } else if let Some(place) = part.key_location("line") {
+            let what = "`line` requires a shared secret";
+            return fault(
+                what,
+                "add secret_file and configure the same secret on the server",
+                place,
+            );
+        }
+        let look_ups = &mut self.read.site.look_ups;
+        if look_ups.len() >= limits::LOOK_UPS_MAX {
+            let next = format!("use at most {}", limits::LOOK_UPS_MAX);
+            return fault("too many lookups", &next, name.place);
+        }
+        let known = look_ups.insert(LookUpName::from(name.value.as_str()), spec);
+        known.map_or(Ok(()), |_| Err(duplicate("lookup", &name)))
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::collections::BTreeMap;
+
+    use super::super::{ParsedSite, read};
+    use super::*;
+
+    /// The certificate of an authority.
+    pub(crate) const AUTHORITY: &str = "-----BEGIN CERTIFICATE-----
+MIIBjjCCATWgAwIBAgIUTs5pSM1oyYT7L8xVLBVRuMMJp5wwCgYIKoZIzj0EAwIw
+HDEaMBgGA1UEAwwRQ29tcGFueSBhdXRob3JpdHkwIBcNMjYxMjI0MDgwMTQ0WhgP
+MjEyNjExMzAwODAxNDRaMBwxGjAYBgNVBAMMEUNvbXBhbnkgYXV0aG9yaXR5MFkw
+EwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEXGPRNvd8mLwPeKFIW9p4T9JdGEvvH6Kv
+ukPXzNnwGixVWvqL/bxDIDokAYYAgxww9vxNR03GckYZneaaKJp8sqNTMFEwHQYD
+VR0OBBYEFOlqigqaSjO+fe21ZWQEvnOhVMOXMB8GA1UdIwQYMBaAFOlqigqaSjO+
+fe21ZWQEvnOhVMOXMA8GA1UdEwEB/wQFMAMBAf8wCgYIKoZIzj0EAwIDRwAwRAIg
+Y7mePgBM4ewmmyWHFJ1+zs89Tamf57EtdIHgsuQylRoCIE/FgwS7wndM6hPwFQsV
+AdvNOz8h9rV94M9QxHm8MJ7X
+-----END CERTIFICATE-----
+";
+
+    const REST: &str = r#"
+[cluster]
+service_addresses = ["192.0.2.10"]
+[tenant]
+name = "t"
+domain = "t.invalid"
+[[queue]]
+name = "main"
+[[flow]]
+name = "known"
+steps = [
+  {look_up = "orders", key = "{caller}", otherwise = "queue:main"},
+  {when = "state", is = "sent", go = "hang_up"},
+  {go = "queue:main"},
+]
+"#;
+
+    /// A site with a look-up that has these lines.
+    fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
+        let files = [
+            ("orders.secret", "geheim\n"),
+            ("ca.pem", AUTHORITY),
+            ("empty.pem", "none"),
+        ];
+        let files = files.map(|(name, text)| (name.to_owned(), text.as_bytes().to_vec()));
+        let text = format!("[[look_up]]\nname = \"orders\"\n{lines}\n{REST}");
+        read("site.toml", &text, &BTreeMap::from(files))
+    }
+
+    #[test]
+    fn each_place_to_look_something_up_is_read() {
+        let fields = "fields = [\"state\"]";
+        let url = "https://crm.example/orders/{key}?short=1";
+        for (lines, from, has_secret) in [
+            ("from = \"customers\"", LookupSource::Customers, false),
+            (
+                "url = \"https://crm.example/orders/{key}?short=1\"",
+                LookupSource::Url(url.to_owned()),
+                false,
+            ),
+            (
+                "line = \"[::1]:4780\"\nsecret_file = \"orders.secret\"\nca_file = \"ca.pem\"",
+                LookupSource::Line("[::1]:4780".to_owned()),
+                true,
+            ),
+        ] {
+            let read = site(&format!("{lines}\n{fields}")).expect(lines);
+            let spec = &read.site.look_ups[&LookUpName::from("orders")];
+            assert_eq!((&spec.from, spec.has_secret), (&from, has_secret));
+            assert_eq!(read.look_ups.len(), usize::from(has_secret));
+        }
+    }
+
+    /// Each row: lines of the look-up, and words of the message.
+    const MISTAKES: &[(&str, &str)] = &[
+        (
+            "fields = [\"state\"]",
+            "requires either `url` or `from` or `line`",
+        ),
+        (
+            "from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]",
+            "requires either `url` or `from` or `line`",
+        ),
+        (
+            "from = \"orders\"\nfields = [\"state\"]",
+            "not a valid lookup source",
+        ),
+        ("from = \"customers\"", "is missing `fields`"),
+        (
+            "from = \"customers\"\nfields = [\"stat\"]",
+            "did you mean `stat`?",
+        ),
+        (
+            "from = \"customers\"\nfields = [\"state\"]\nca_file = \"ca.pem\"",
+            "do not apply to the built-in CRM",
+        ),
+        (
+            "line = \"192.0.2.70\"\nfields = [\"state\"]",
+            "not a valid host:port",
+        ),
+        (
+            "line = \"h:4780\"\nfields = [\"state\"]",
+            "requires a shared secret",
+        ),
+        (
+            "url = \"https://h/{key}\"\nfields = [\"state\"]\nca_file = \"empty.pem\"",
+            "contains no certificate",
+        ),
+        (
+            "url = \"http://h/{key}\"\nfields = [\"state\"]\nsecret_file = \"orders.secret\"",
+            "secret would be sent unencrypted",
+        ),
+    ];
+
+    #[test]
+    fn mistakes_in_look_ups_are_told() {
+        for (lines, words) in MISTAKES {
+            let told = site(lines).map(|_| ()).expect_err(lines).to_string();
+            assert!(told.contains(words), "{lines}: {told}");
+        }
+    }
+
+    #[test]
+    fn callers_cannot_choose_the_host_that_is_asked() {
+        for url in [
+            "https://{key}/x?y=0",
+            "https://crm{key}.example/",
+            "https://{key}@crm.example/{key}",
+            "https://crm.example/orders",
+            "https://crm.example/{order}/{key}",
+            "https://crm.example/#{key}",
+            "ftp://crm.example/{key}",
+            "https:///{key}",
+            "crm.example/{key}",
+        ] {
+            let told = site(&format!("url = \"{url}\"\nfields = [\"state\"]"));
+            let told = told.map(|_| ()).expect_err(url).to_string();
+            assert!(told.contains("after the host"), "{told}");
+        }
+    }
+}

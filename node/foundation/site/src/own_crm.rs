@@ -1,0 +1,382 @@
+//! Customers who stay in a company's own system, as a site file says it: where their cards come from, and where
+//! calls are written.
+
+use strowger_formats::table::crm::CustomerColumns;
+use strowger_model::ids::{CrmName, LookUpName};
+use strowger_model::site::{CallLogTarget, CrmSpec, LookupSource};
+use strowger_platform::egress::signing_key;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::{Located, nearest};
+
+use super::carrier::parse_password;
+use super::keys::{SiteKey, fill};
+use super::look_up::{ca_fingerprint, certificates, check_address};
+use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
+use super::webhook::{check_url, rejection_reason};
+use super::words;
+use crate::limits;
+use crate::record_kind::customer_kind;
+
+type CrmKey = SiteKey<CrmSpec>;
+
+pub(super) const CRM: &[CrmKey] = &[
+    CrmKey::manual("name", "\"own\"", "name used in commands and alarms")
+        .since(1)
+        .required(),
+    CrmKey::text(
+        "card",
+        "\"orders\"",
+        "`[[look_up]]` that identifies the caller, keyed by caller ID such as +861062345678. Its \
+         fields are named as in a [customer file](../supervisors/customer-import.md)",
+        |reading, crm, text| {
+            let known = reading.read.site.look_ups.keys();
+            let known = known.map(LookUpName::as_str);
+            check_reference("look_up", &text.value, &text.place, known)?;
+            crm.card = Some(LookUpName::from(text.value));
+            Ok(())
+        },
+    )
+    .since(1)
+    .display_with(|crm| words::optional(crm.card.as_ref())),
+    CrmKey::custom(
+        "fields",
+        "{tier = \"state\"}",
+        "field mapping; the example reads the customer's tier from the CRM field `state`",
+        |_, crm, part| {
+            let fields = part.named_texts("fields")?.into_iter();
+            crm.fields = fields
+                .map(|(here, there)| (here.value, there.value))
+                .collect();
+            Ok(())
+        },
+    )
+    .since(1)
+    .requires("card")
+    .display_with(|crm| {
+        let fields = crm.fields.iter();
+        words::list(fields.map(|(here, there)| format!("{here}={there}")))
+    }),
+    CrmKey::seconds(
+        "cache_s",
+        "3600",
+        0..=2_592_000,
+        "cache TTL for customer records from the CRM",
+        |crm| &mut crm.cache_ms,
+    )
+    .since(1),
+    CrmKey::number(
+        "wait_ms",
+        "300",
+        0..=2_000,
+        "how long routing waits for the lookup of an unknown caller, so that tier and owner apply \
+         to the first offer; the caller hears ringback or music. 0 = do not wait",
+        |crm| &mut crm.wait_ms,
+    )
+    .since(1),
+    CrmKey::text(
+        "calls",
+        "\"https://crm.example/calls\"",
+        "write-back endpoint that receives each call after wrap-up: a URL, or the host and port \
+         of a [line protocol](../integrators/line-protocol.md) server",
+        |_, crm, text| {
+            crm.calls = Some(if text.value.contains("://") {
+                check_url(&text)?;
+                CallLogTarget::Url(text.value)
+            } else {
+                check_address(&text)?;
+                CallLogTarget::Line(text.value)
+            });
+            Ok(())
+        },
+    )
+    .since(1)
+    .display_with(|crm| words::optional(crm.calls.as_ref().map(CallLogTarget::address))),
+    CrmKey::manual(
+        "secret_file",
+        "\"shop.secret\"",
+        "file containing only the shared secret that authenticates write-back to `calls`; stored \
+         encrypted and never displayed",
+    )
+    .since(1)
+    .requires("calls")
+    .display_with(|crm| words::secret(crm.has_secret)),
+    CrmKey::text(
+        "ca_file",
+        "\"company-ca.pem\"",
+        "CA certificates (PEM) for the host in `calls`, replacing the default trust store",
+        |reading, crm, path| {
+            crm.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
+            Ok(())
+        },
+    )
+    .since(1)
+    .requires("calls")
+    .display_with(|crm| ca_fingerprint(crm.authorities.as_ref())),
+    CrmKey::flag(
+        "inside",
+        "false",
+        "whether the URL in `calls` may use a loopback or private address, and `http:`",
+        |crm| &mut crm.inside,
+    )
+    .since(1),
+    CrmKey::text(
+        "links",
+        "\"https://pbx.example:8080\"",
+        "base URL at which CRM users reach Strowger, for recording links. Without it, only the \
+         recording ID is sent",
+        |_, crm, text| {
+            check_url(&text)?;
+            crm.links = Some(text.value.trim_end_matches('/').to_owned());
+            Ok(())
+        },
+    )
+    .since(1)
+    .requires("calls")
+    .display_with(|crm| words::optional(crm.links.as_ref())),
+    CrmKey::number(
+        "link_days",
+        "30",
+        1..=3_650,
+        "lifetime of a recording link; anyone with the link can use it",
+        |crm| &mut crm.link_days,
+    )
+    .since(1),
+    CrmKey::text(
+        "client",
+        "\"acme\"",
+        "restricts this CRM to one client's calls",
+        |reading, crm, text| {
+            crm.client = Some(reading.client_named(&text)?);
+            Ok(())
+        },
+    )
+    .since(1)
+    .display_with(|crm| words::optional(crm.client.as_ref())),
+    CrmKey::texts(
+        "queues",
+        "[\"main\"]",
+        "restricts this CRM to these queues. A queue match takes precedence over a client match, \
+         then an unrestricted CRM",
+        |reading, crm, texts| {
+            let queues = texts.iter();
+            let queues = queues.map(|text| reading.queue_named(&text.value, &text.place));
+            crm.queues = queues.collect::<Result<_, _>>()?;
+            Ok(())
+        },
+    )
+    .since(1)
+    .display_with(|crm| words::list(&crm.queues)),
+];
+
+/// A company's own system in words.
+pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
+    let card = spec.card.as_ref();
+    let card = card.map(|card| format!("caller identification via lookup {card}"));
+    let calls = spec.calls.as_ref().map(CallLogTarget::address);
+    let calls = calls.map(|place| format!("write-back to {place}"));
+    let both: Vec<String> = card.into_iter().chain(calls).collect();
+    let client = spec.client.iter().map(|client| format!("client {client}"));
+    let queues = spec.queues.iter().map(|queue| format!("queue {queue}"));
+    let some: Vec<String> = client.chain(queues).collect();
+    let of = if some.is_empty() {
+        "all calls".to_owned()
+    } else {
+        some.join(", ")
+    };
+    format!("{name} ({of}): {}", both.join("; "))
+}
+
+impl SiteReader<'_> {
+    /// Reads `[[crm]]`.
+    pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut spec = CrmSpec::default();
+        fill(&[CRM], self, &mut part, &mut spec)?;
+        let name = read_name(&mut part, "name")?;
+        if spec.card.is_none() && spec.calls.is_none() {
+            let next = "add `card`, `calls` or both";
+            return Err(value_error(
+                "the external CRM has neither a lookup nor write-back",
+                next,
+                name.place,
+            ));
+        }
+        self.check_card(&spec, &mut part)?;
+        let own = CrmName::from(name.value.as_str());
+        self.secret_of_crm(&own, &mut spec, &mut part)?;
+        let crms = &mut self.read.site.crms;
+        let is_same = |other: &CrmSpec| {
+            let is_clients = spec.client.is_some() && spec.client == other.client;
+            let is_queues = spec.queues.iter().any(|one| other.queues.contains(one));
+            is_clients || is_queues || (!spec.is_scoped() && !other.is_scoped())
+        };
+        if let Some((other, _)) = crms.iter().find(|one| is_same(one.1) && *one.0 != own) {
+            let what = format!("these calls are already assigned to CRM {other}");
+            let next = "use different queues or a different client";
+            return Err(value_error(what, next, name.place));
+        }
+        if crms.len() >= limits::CRMS_MAX {
+            let next = format!("use at most {}", limits::CRMS_MAX);
+            return Err(value_error("too many external CRMs", next, name.place));
+        }
+        let known = crms.insert(own, spec);
+        known.map_or(Ok(()), |_| Err(duplicate("crm", &name)))
+    }
+
+    /// Refuses a card that would never become a customer.
+    fn check_card(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
+        let look_up = spec.card.as_ref();
+        let look_up = look_up.and_then(|name| self.read.site.look_ups.get(name));
+        let Some(look_up) = look_up else {
+            return Ok(());
+        };
+        let place = part.location_of("card");
+        if look_up.from == LookupSource::Customers {
+            let what = "this lookup queries the built-in CRM";
+            return Err(value_error(
+                what,
+                "use a lookup with `url` or `line`",
+                place,
+            ));
+        }
+        for (_, Located { value, place }) in part.named_texts("fields")? {
+            if !look_up.fields.contains(&value) {
+                let what = format!("the lookup has no field `{value}`");
+                let known = look_up.fields.iter().map(String::as_str);
+                let next = match nearest(&value, known) {
+                    Some(near) => format!("did you mean `{near}`?"),
+                    None => format!("available fields: {}", look_up.fields.join(", ")),
+                };
+                return Err(value_error(what, next, place));
+            }
+        }
+        let columns = spec.columns(&look_up.fields);
+        let columns = columns.iter().map(|(here, _)| here);
+        CustomerColumns::from_names(columns, &customer_kind(&self.read.site))
+            .map(drop)
+            .map_err(|why| {
+                let what = format!("the lookup fields do not map to a customer: {why}");
+                let next = "map them to customer fields, such as fields = {id = \"number\"}";
+                value_error(what, next, place)
+            })
+    }
+
+    /// Takes the secret by which the place for calls knows the exchange.
+    fn secret_of_crm(
+        &mut self,
+        name: &CrmName,
+        spec: &mut CrmSpec,
+        part: &mut Part<'_, '_>,
+    ) -> Result<(), OperatorError> {
+        let Some(calls) = &spec.calls else {
+            return Ok(());
+        };
+        let place = part.location_of("calls");
+        let is_url = matches!(calls, CallLogTarget::Url(_));
+        if let Some((what, next)) =
+            rejection_reason(calls.address(), spec.inside).filter(|_| is_url)
+        {
+            return Err(value_error(what, next, place));
+        }
+        let Some(path) = part.text("secret_file")? else {
+            let what = "`calls` requires a shared secret";
+            let next = "add secret_file and configure the same secret in the CRM";
+            return Err(value_error(what, next, place));
+        };
+        let secret = parse_password(&path, self.attachment(&path)?)?;
+        if is_url && signing_key(&secret).is_none() {
+            let what = format!("the secret in \"{}\" is incomplete", path.value);
+            let next = "copy it again: whsec_ must be followed by base64";
+            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+        }
+        self.read.look_ups.insert(name.secret(), secret);
+        spec.has_secret = true;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::super::{ParsedSite, read};
+    use super::*;
+
+    /// A site with a system that has these lines.
+    fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
+        let text = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
+             domain = \"t.example\"\n[[client]]\nname = \"acme\"\n[[queue]]\nname = \"main\"\n\
+             [[look_up]]\nname = \"people\"\nurl = \"https://crm.example/{{key}}\"\n\
+             fields = [\"number\", \"level\", \"person.name\"]\n\
+             [[look_up]]\nname = \"here\"\nfrom = \"customers\"\nfields = [\"id\"]\n\
+             [[crm]]\nname = \"own\"\n{lines}"
+        );
+        let files = BTreeMap::from([("s".to_owned(), b"geheim\n".to_vec())]);
+        read("site.toml", &text, &files)
+    }
+
+    const CARD: &str = "card = \"people\"\nfields = {id = \"number\", name = \"person.name\"}\n";
+
+    #[test]
+    fn a_system_is_asked_and_told() {
+        let lines = format!("{CARD}calls = \"192.0.2.70:4780\"\nsecret_file = \"s\"");
+        let read = site(&lines).expect("valid");
+        let name = CrmName::from("own");
+        let spec = &read.site.crms[&name];
+        let calls = CallLogTarget::Line("192.0.2.70:4780".to_owned());
+        assert_eq!(spec.calls, Some(calls));
+        assert_eq!(spec.card, Some(LookUpName::from("people")));
+        assert!(spec.has_secret && read.look_ups.contains_key(&name.secret()));
+        assert_eq!(read.site.hosts_with_secret().len(), 1);
+        let words = describe((&name, spec));
+        assert!(words.contains("all calls"), "{words}");
+    }
+
+    #[test]
+    fn a_card_that_is_no_customer_is_refused_when_the_site_is() {
+        for (lines, words) in [
+            ("", "neither a lookup nor write-back"),
+            ("card = \"poeple\"", "did you mean `people`"),
+            ("card = \"here\"", "the built-in CRM"),
+            ("card = \"people\"", "missing column id"),
+            (
+                "card = \"people\"\nfields = {id = \"numbr\"}",
+                "did you mean `number`",
+            ),
+            (
+                "card = \"people\"\nfields = {id = \"number\", ID = \"level\"}",
+                "duplicate column",
+            ),
+            (
+                "calls = \"https://crm.example/calls\"",
+                "requires a shared secret",
+            ),
+            (
+                "calls = \"http://crm.example/calls\"\nsecret_file = \"s\"",
+                "unencrypted",
+            ),
+            (
+                "calls = \"https://10.0.0.4/calls\"\nsecret_file = \"s\"",
+                "inside = true",
+            ),
+            ("calls = \"crm.example\"", "not a valid host:port"),
+            (
+                "card = \"people\"\nlinks = \"https://pbx\"",
+                "requires `calls`",
+            ),
+        ] {
+            let told = site(lines).map(|_| ()).expect_err(lines).to_string();
+            assert!(told.contains(words), "{lines}: {told}");
+        }
+    }
+
+    #[test]
+    fn each_call_belongs_to_one_system() {
+        let other =
+            |lines: &str| format!("{CARD}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CARD}{lines}");
+        assert!(site(&other("queues = [\"main\"]")).is_ok());
+        let told = site(&other("client = \"acme\"")).map(|_| ());
+        let told = told.expect_err("twice").to_string();
+        assert!(told.contains("already assigned to CRM own"), "{told}");
+    }
+}

@@ -1,0 +1,131 @@
+//! Opens site tables and uploaded imports with the shared table reader.
+
+use strowger_api::CustomerReject;
+use strowger_formats::table::{Error, Locale, Options, Row, Schema, Source, Table, pbx};
+use strowger_model::site::Site;
+use strowger_platform::fault::{OperatorError, code};
+
+/// A CSV file or workbook.
+#[derive(Clone, Copy, Debug)]
+pub struct Sheet<'s> {
+    /// Its name, for messages.
+    pub file: &'s str,
+    /// Its content.
+    pub bytes: &'s [u8],
+    /// If a client has converted it, the original numbers of the lines below the header.
+    pub lines: &'s [u64],
+}
+
+/// Why a table was refused.
+#[derive(Debug)]
+pub struct InvalidSheet {
+    /// The first error.
+    pub fault: Box<OperatorError>,
+    /// Every invalid row; empty if the error concerns the whole table.
+    pub rows: Vec<CustomerReject>,
+}
+
+impl From<OperatorError> for InvalidSheet {
+    fn from(fault: OperatorError) -> Self {
+        Self {
+            fault: Box::new(fault),
+            rows: Vec::new(),
+        }
+    }
+}
+
+impl From<InvalidSheet> for OperatorError {
+    fn from(invalid: InvalidSheet) -> Self {
+        *invalid.fault
+    }
+}
+
+impl<'s> Sheet<'s> {
+    /// A file as the user saved it.
+    pub fn new(file: &'s str, bytes: &'s [u8]) -> Self {
+        Self {
+            file,
+            bytes,
+            lines: &[],
+        }
+    }
+
+    /// Reads at most `limit` rows with `read`. Also returns warnings about what was ignored or assumed.
+    pub(crate) fn read<T>(
+        self,
+        site: &Site,
+        schema: &Schema,
+        require: fn(&Table) -> Result<(), Error>,
+        limit: usize,
+        mut read: impl FnMut(&Table, &Row) -> Result<T, Error>,
+    ) -> Result<(Vec<T>, Vec<String>), InvalidSheet> {
+        let locale = Locale {
+            country: site.numbering.country.clone(),
+            timezone: site.timezone.clone(),
+        };
+        let options = Options {
+            locale,
+            ..Options::default()
+        };
+        let table = Table::open(&Source::from(self.bytes), schema, &options)
+            .map_err(|error| self.fault(error))?;
+        require(&table).map_err(|error| self.fault(error))?;
+        let (mut values, mut rows, mut first) = (Vec::new(), Vec::new(), None);
+        for (index, row) in table.rows().enumerate() {
+            let mut row = row.map_err(|error| self.fault(error))?;
+            let original = usize::try_from(row.line)
+                .ok()
+                .and_then(|line| self.lines.get(line.checked_sub(2)?));
+            row.line = original.copied().unwrap_or(row.line);
+            if index == limit {
+                let error = Error::new(
+                    format!("too many rows: more than {limit}"),
+                    "shorten or split the file",
+                );
+                return Err(self.fault(error.at(row.line)).into());
+            }
+            match pbx::check_row(&row).and_then(|()| read(&table, &row)) {
+                Ok(value) => values.push(value),
+                Err(error) => {
+                    rows.push(CustomerReject {
+                        line: row.line,
+                        reason: format!("{}; {}", error.what, error.next),
+                    });
+                    first.get_or_insert(error.at(row.line));
+                }
+            }
+        }
+        match first {
+            Some(error) => Err(InvalidSheet {
+                fault: Box::new(self.fault(error)),
+                rows,
+            }),
+            None => Ok((values, self.warnings(&table))),
+        }
+    }
+
+    /// The reader's advice may name CLI flags, which do not exist here.
+    fn fault(self, error: Error) -> OperatorError {
+        let place = error.location(self.file);
+        let next = match error.next.split_once(", or ") {
+            Some((next, flag)) if flag.contains("--map") => next,
+            _ if error.next.contains("--sheet") => "hide or remove one of them",
+            _ => error.next.as_str(),
+        };
+        OperatorError::new(code::SITE_CSV, error.what, next).at(place)
+    }
+
+    fn warnings(self, table: &Table) -> Vec<String> {
+        let ignored = table.ignored().join(", ");
+        let ignored = (!ignored.is_empty()).then(|| format!("ignored columns: {ignored}"));
+        let notes = table.notes.iter().map(|note| match note.rsplit_once("; ") {
+            Some((note, flag)) if flag.contains("--") => note.to_owned(),
+            _ => note.clone(),
+        });
+        ignored
+            .into_iter()
+            .chain(notes)
+            .map(|note| format!("{}: {note}", self.file))
+            .collect()
+    }
+}

@@ -1,0 +1,185 @@
+//! The audio files of a site.
+//!
+//! Decoding can take seconds, and during a rolling upgrade other nodes may lack the decoder. So the
+//! node that reads a site transcodes everything except baseline WAV of moderate size.
+
+use strowger_api::SITE_SPOKEN;
+use strowger_media::{Clip, ClipError, wav};
+use strowger_model::ids::BlobId;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
+
+use super::read::SiteReader;
+use crate::limits;
+
+/// Refuses a sound for which there is no room beside the others of the site.
+pub(super) fn check_total_size(others: usize, own: usize) -> Result<(), String> {
+    let (all, most) = (others.saturating_add(own), limits::SITE_SOUNDS_BYTES_MAX);
+    if all <= most {
+        return Ok(());
+    }
+    let needs = format!("audio files total {} MiB", all.div_ceil(1 << 20));
+    Err(format!("{needs}, over the limit of {} MiB", most >> 20))
+}
+
+impl SiteReader<'_> {
+    /// A sound that may last at most `most_ms`.
+    pub(super) fn short_audio(
+        &mut self,
+        path: &Located<String>,
+        most_ms: u64,
+    ) -> Result<BlobId, OperatorError> {
+        let (id, ms) = self.measured(path)?;
+        if ms <= most_ms {
+            return Ok(id);
+        }
+        let seconds = |ms: u64| format!("{}.{:03} s", ms / 1_000, ms % 1_000);
+        let what = format!(
+            "audio file \"{}\" is too long ({})",
+            path.value,
+            seconds(ms)
+        );
+        let next = format!("shorten it to at most {}", seconds(most_ms));
+        Err(OperatorError::new(code::SITE_SOUND, what, next).at(path.place.clone()))
+    }
+
+    pub(super) fn audio(&mut self, path: &Located<String>) -> Result<BlobId, OperatorError> {
+        self.measured(path).map(|(id, _)| id)
+    }
+
+    /// A sound with its length, ms. A text may stand in the place of its file.
+    fn measured(&mut self, path: &Located<String>) -> Result<(BlobId, u64), OperatorError> {
+        if let Some(known) = self.sounds.get(&path.value) {
+            return Ok(*known);
+        }
+        if let Some(words) = path.value.strip_prefix(SITE_SPOKEN) {
+            return self.synthesize_static(words, &path.place);
+        }
+        if !self.attachments.contains_key(&path.value) && strowger_api::is_sentence(&path.value) {
+            return self.synthesize_static(&path.value, &path.place);
+        }
+        let bytes = self.attachment(path)?;
+        let fault = |why: String, next: &str| {
+            let what = format!("cannot use audio file \"{}\": {why}", path.value);
+            OperatorError::new(code::SITE_SOUND, what, next).at(path.place.clone())
+        };
+        let clip = Clip::from_named_file(&path.value, bytes)
+            .map_err(|error| fault(error.to_string(), &remedy(&path.value, &error)))?;
+        let stored = if bytes.len() <= limits::VERBATIM_WAV_BYTES_MAX && wav::is_baseline(bytes) {
+            bytes.to_vec()
+        } else {
+            // A small file can hold much sound.
+            let stored = clip.to_wav();
+            let others = self.read.blobs.values().map(Vec::len).sum();
+            check_total_size(others, stored.len())
+                .map_err(|why| fault(why, "use shorter audio files"))?;
+            stored
+        };
+        let id = BlobId(*blake3::hash(&stored).as_bytes());
+        self.read.blobs.insert(id, stored);
+        let sound = (id, clip.duration_ms());
+        self.sounds.insert(path.value.clone(), sound);
+        Ok(sound)
+    }
+}
+
+/// Decodes an audio file that is uploaded outside a site.
+///
+/// # Errors
+/// The format is unsupported, or the file is damaged.
+pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
+    Clip::from_named_file(name, bytes).map_err(|error| {
+        OperatorError::new(
+            code::SITE_SOUND,
+            format!("cannot use audio file \"{name}\": {error}"),
+            remedy(name, &error),
+        )
+    })
+}
+
+/// What to do about a file that cannot be decoded.
+fn remedy(path: &str, error: &ClipError) -> String {
+    let command = strowger_api::ffmpeg_command(path);
+    if matches!(error, ClipError::TooLong { .. }) {
+        "shorten the audio".to_owned()
+    } else if matches!(error, ClipError::Empty | ClipError::Damaged { .. }) {
+        format!("use a complete copy, or re-encode it as WAV: {command}")
+    } else {
+        format!("convert it to WAV: {command}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::super::read;
+    use super::*;
+
+    #[test]
+    fn compressed_sound_is_stored_as_wav() {
+        let site = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
+                    [tenant]\nname = \"t\"\ndomain = \"t.example\"\nmusic = \"tone\"\n";
+        let flac = include_bytes!("../../../voice/media/tests/sounds/tone.flac").to_vec();
+        let wav = Clip::from_file(&flac).expect("valid").to_wav();
+        // Both ways lead to the same sound.
+        for file in [flac, wav.clone()] {
+            let files = BTreeMap::from([("tone".to_owned(), file)]);
+            let read = read("site.toml", site, &files).expect("valid");
+            let id = read.site.music.expect("written");
+            assert_eq!(read.site.blobs.get(&id), Some(&(wav.len() as u64)));
+            assert!(read.blobs[&id] == wav);
+        }
+    }
+
+    fn stored_music(name: &str, file: Vec<u8>) -> Result<Vec<u8>, String> {
+        let site = format!(
+            "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
+             [tenant]\nname = \"t\"\ndomain = \"t.example\"\nmusic = \"{name}\"\n"
+        );
+        let files = BTreeMap::from([(name.to_owned(), file)]);
+        let read = read("site.toml", &site, &files).map_err(|fault| fault.to_string())?;
+        Ok(read.blobs[&read.site.music.expect("configured")].clone())
+    }
+
+    #[test]
+    fn stored_audio_is_baseline_wav_and_can_be_reapplied() {
+        let adpcm = include_bytes!("../../../voice/media/tests/sounds/tone-ima.wav").to_vec();
+        for (name, file) in [
+            ("a.wav", adpcm),
+            ("a.ulaw", vec![0x80; 800]),
+            ("a.gsm", vec![0xd8; 330]),
+        ] {
+            let stored = stored_music(name, file).expect(name);
+            assert!(wav::is_baseline(&stored), "{name}");
+            assert_eq!(stored_music(name, stored.clone()), Ok(stored));
+        }
+    }
+
+    #[test]
+    fn a_large_wav_is_transcoded() {
+        let small = Clip::from_pcm(vec![5; 800]).to_wav();
+        let mut large = vec![0; 70 << 20];
+        large[..small.len()].copy_from_slice(&small);
+        assert!(stored_music("a.wav", large) == Ok(small));
+    }
+
+    #[test]
+    fn an_unsupported_codec_gets_a_conversion_command() {
+        let error = stored_music("it's on.g729", vec![0xd8; 33]).expect_err("unsupported");
+        assert!(error.contains("G.729"), "{error}");
+        let command = r"ffmpeg -i 'it'\''s on.g729' -ar 8000 -ac 1 'it'\''s on-8k.wav'";
+        assert!(error.contains(command), "{error}");
+    }
+
+    #[test]
+    fn sounds_of_a_site_have_a_limit_together() {
+        let most = limits::SITE_SOUNDS_BYTES_MAX;
+        assert_eq!(check_total_size(most - 5, 5), Ok(()));
+        let refused = check_total_size(most - 5, 6).expect_err("too much");
+        assert_eq!(
+            refused,
+            "audio files total 257 MiB, over the limit of 256 MiB"
+        );
+    }
+}

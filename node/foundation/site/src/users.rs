@@ -1,0 +1,280 @@
+//! Extension tables that the site file names, and the per-extension name and caller ID.
+
+use std::collections::BTreeSet;
+
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::{self, Subscriber};
+use strowger_formats::table::pbx::{self, User};
+use strowger_model::ids::Extension;
+use strowger_model::site::{CallerId, ExtensionSpec, MailboxOwner, MailboxSpec, RecordRule, Site};
+use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::toml_reader::Located;
+
+use super::keys::ExtensionKey;
+use super::read::{SiteReader, invalid_value, read_label};
+use super::sheet::Sheet;
+use super::words;
+use crate::limits;
+
+/// The name of an extension as a key of the site file.
+pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
+    "name",
+    "\"Anna Meyer\"",
+    "display name on internal calls; defaults to the name that the phone sends",
+    |_, extension, part| {
+        if part.key_location("name").is_some() {
+            extension.name = Some(read_label(part, "name")?.value);
+        }
+        Ok(())
+    },
+)
+.since(1)
+.display_with(|extension| words::optional(extension.name.as_ref()));
+
+/// The number that an extension shows outside, as a key of the site file.
+pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
+    "caller_id",
+    "\"+4930123450\"",
+    "outbound caller ID in any format, such as `+4930123457`, sent in the trunk's `dial_as` \
+     format. Must match a `[[number]]` or a trunk's caller ID. Trunks without a `caller_id` still \
+     send the extension number",
+    |reading, extension, text| {
+        extension.caller_id = Some(reading.external_caller_id(text)?);
+        Ok(())
+    },
+)
+.since(1)
+.display_with(|extension| words::optional(extension.caller_id.as_ref()));
+
+/// The same table as CSV, without the passwords; `None` if it cannot be read.
+pub(super) fn without_passwords(site: &Site, bytes: &[u8]) -> Option<Vec<u8>> {
+    let (mut users, _) = read_table(site, "", bytes).ok()?;
+    users.iter_mut().for_each(|user| user.password = None);
+    to_csv(&users)
+}
+
+pub(super) fn to_csv(users: &[User]) -> Option<Vec<u8>> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for record in pbx::records(users) {
+        writer.write_record(record).ok()?;
+    }
+    writer.into_inner().ok()
+}
+
+/// The enabled rows of a table, and warnings.
+pub(super) fn read_table(
+    site: &Site,
+    file: &str,
+    bytes: &[u8],
+) -> Result<(Vec<User>, Vec<String>), OperatorError> {
+    let sheet = Sheet::new(file, bytes);
+    let (mut users, mut warnings) = sheet.read(
+        site,
+        &pbx::extensions(),
+        pbx::require_extensions,
+        limits::EXTENSIONS_MAX,
+        |table, row| {
+            let mut user = User::read(table, row)?;
+            user.defer_follow_me();
+            // A site that already names an export must not start recording with an upgrade.
+            if let Some(rule) = user.record.take_if(|_| !table.has("record")) {
+                user.notes.push(format!(
+                    "recording columns ignored: add a `record` column with \"{rule}\""
+                ));
+            }
+            Ok(user)
+        },
+    )?;
+    warnings.extend(
+        users
+            .extract_if(.., |user| user.is_disabled)
+            .flat_map(|user| user.warnings(file)),
+    );
+    Ok((users, warnings))
+}
+
+pub(super) fn record_rule(user: &User) -> Option<RecordRule> {
+    RecordRule::ALL
+        .into_iter()
+        .find(|rule| user.record == Some(rule.as_str()))
+}
+
+/// The voicemail box that a row describes.
+pub(super) fn mailbox(user: &User) -> MailboxSpec {
+    let owner = MailboxOwner::Extension(Extension::from(user.extension.as_str()));
+    MailboxSpec {
+        pin: user.pin.clone(),
+        email: user.email.clone(),
+        ..MailboxSpec::for_owner(owner)
+    }
+}
+
+/// Whether a caller ID is one of the site's numbers or a trunk's caller ID.
+pub(super) fn is_own_number(site: &Site, directory: &Directory, number: &str) -> bool {
+    let whole = |number: &str| numbering::e164(&site.numbering, number);
+    let is_same =
+        |own: &String| own == number || whole(own).is_some_and(|own| whole(number) == Some(own));
+    let mut trunks = site.trunks.values();
+    if trunks.any(|one| matches!(&one.caller_id, CallerId::Fixed(own) if is_same(own))) {
+        return true;
+    }
+    let own = directory.resolve(site, &Subscriber::without_context(number.to_owned()));
+    let is_extension = site.extensions.contains_key(&Extension::from(&*own));
+    site.numbers.contains_key(&own) || is_extension && own != number
+}
+
+impl SiteReader<'_> {
+    /// Reads an extension table and adds its voicemail boxes, unless a `[[mailbox]]` defines them.
+    pub(super) fn users(&mut self, file: &Located<String>) -> Result<Vec<User>, OperatorError> {
+        let (mut users, warnings) =
+            read_table(&self.read.site, &file.value, self.attachment(file)?)?;
+        self.read.ineffective.extend(warnings);
+        let defined: BTreeSet<String> = self.mailboxes.iter().cloned().collect();
+        for user in &mut users {
+            if user.voicemail && defined.contains(&user.extension) {
+                user.notes
+                    .push("voicemail columns ignored: a [[mailbox]] overrides them".to_owned());
+            } else if user.voicemail {
+                let spec = mailbox(user);
+                self.read
+                    .site
+                    .mailboxes
+                    .all
+                    .insert(spec.owner.mailbox(), spec);
+                self.mailboxes.push(user.extension.clone());
+            }
+            self.read.ineffective.extend(user.warnings(&file.value));
+        }
+        Ok(users)
+    }
+
+    /// Overrides the section's settings with those of a row.
+    pub(super) fn apply_user_row(
+        &mut self,
+        user: &User,
+        place: &str,
+        spec: &mut ExtensionSpec,
+    ) -> Result<(), OperatorError> {
+        spec.name = user.name.clone().or(spec.name.take());
+        spec.record = record_rule(user).or(spec.record);
+        spec.is_unlisted |= user.is_unlisted;
+        spec.pickup = user.pickup.clone().or(spec.pickup.take());
+        if let Some(number) = &user.emergency_caller_id {
+            spec.emergency_caller_id = Some(super::emergency::caller_id(number, place)?);
+        }
+        if let Some(number) = &user.caller_id {
+            let number = Located {
+                value: number.clone(),
+                place: place.to_owned(),
+            };
+            spec.caller_id = Some(self.external_caller_id(number)?);
+        }
+        Ok(())
+    }
+
+    /// The digits of a number that people outside are shown. Whether it is one of the company is checked
+    /// when all are known.
+    pub(super) fn external_caller_id(
+        &mut self,
+        text: Located<String>,
+    ) -> Result<String, OperatorError> {
+        let digits = numbering::strip_separators(&text.value);
+        let digits = digits.filter(|digits| numbering::is_number(digits));
+        let digits = digits.ok_or_else(|| {
+            invalid_value(
+                &text,
+                "a valid phone number",
+                "use a number such as +4930123450",
+            )
+        })?;
+        self.shown.push(Located {
+            value: digits.clone(),
+            place: text.place,
+        });
+        Ok(digits)
+    }
+
+    /// Checks that extensions show numbers of the company, so that nobody is shown somebody else's.
+    pub(super) fn check_caller_ids(&self) -> Result<(), OperatorError> {
+        let site = &self.read.site;
+        // The directory takes time to build, and most sites need none.
+        if self.shown.is_empty() {
+            return Ok(());
+        }
+        let directory = Directory::from_site(site);
+        let other = self
+            .shown
+            .iter()
+            .find(|one| !is_own_number(site, &directory, &one.value));
+        let Some(other) = other else {
+            return Ok(());
+        };
+        let what = format!("unknown number `{}`", other.value);
+        let next = "use a number from a [[number]] or a trunk's caller_id";
+        Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(other.place.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_defines_voicemail_and_warns_of_ignored_columns() {
+        let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\ndomain = \"t.example\"\n\
+            [[extension]]\nfile = \"u.csv\"\n[[number]]\nnumber = \"40\"\ntarget = \"mailbox:31\"\n";
+        let read = |bytes: &[u8]| {
+            crate::read(
+                "site.toml",
+                text,
+                &[("u.csv".to_owned(), bytes.to_vec())].into(),
+            )
+            .expect("valid")
+        };
+        let first = read(
+            "Password;Extension;Name;Room;Pickup;VMPIN\r\na,b;31;陈晓明;7;desk;0815\r\n;;\r\n"
+                .as_bytes(),
+        );
+        let extension = Extension::from("31");
+        assert_eq!(first.passwords[&extension], "a,b");
+        let spec = &first.site.extensions[&extension];
+        assert_eq!(
+            (spec.name.as_deref(), spec.pickup.as_deref()),
+            (Some("陈晓明"), Some("desk"))
+        );
+        let mailbox = first.site.mailboxes.all.values().next().expect("one");
+        assert_eq!(mailbox.pin.as_deref(), Some("0815"));
+        assert_eq!(first.ineffective, ["u.csv: ignored columns: Room"]);
+        assert!(read(&first.blobs[&first.site.files["u.csv"]]).site == first.site);
+    }
+
+    #[test]
+    fn a_table_is_kept_without_its_passwords() {
+        let table = "extension;password;name\n1001;geheim;\"Lee, Ann\"\n1002;x;\n";
+        let kept = without_passwords(&Site::default(), table.as_bytes()).expect("readable");
+        let kept = String::from_utf8(kept).expect("text");
+        assert_eq!(
+            kept,
+            "extension,password,name\n1001,,\"Lee, Ann\"\n1002,,\n"
+        );
+    }
+
+    #[test]
+    fn each_mistake_names_its_line() {
+        for (text, place, words) in [
+            ("extension\n", "u.csv:1", "missing column password"),
+            ("", "u.csv:1", "empty"),
+            ("1001,x\n", "u.csv:1", "header"),
+            ("extension,password\n1001,x\n1002\n", "u.csv:3", "password"),
+            ("extension,password\n1001,a,b\n", "u.csv:2", "3 fields"),
+            ("extension,password\n1001,\"a\n1002,b\n", "u.csv:2", "quote"),
+        ] {
+            let fault = read_table(&Site::default(), "u.csv", text.as_bytes()).expect_err(place);
+            assert_eq!(
+                (&*fault.code, fault.place.as_deref()),
+                ("SW0209", Some(place))
+            );
+            assert!(fault.to_string().contains(words), "{fault}");
+        }
+    }
+}

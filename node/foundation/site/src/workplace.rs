@@ -1,0 +1,635 @@
+//! The parts of a site that help agents in their talks: outcomes, scripts, usual questions, the cities of
+//! numbers, and the page of another program.
+
+use std::collections::BTreeSet;
+
+use strowger_dialplan::numbering;
+use strowger_formats::table::{Error, Field, Row, Schema, Table};
+use strowger_model::desktop::notes::NONE_GIVEN;
+use strowger_model::ids::{BlobId, KindName};
+use strowger_model::site::{
+    AgentScriptChoice, AgentScriptSpec, AgentScriptStep, FaqEntry, FaqFile, OutcomeRule,
+};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
+use super::read::{
+    Part, SiteReader, check_reference, duplicate, invalid_value, read_label, read_name, value_error,
+};
+use super::sheet::Sheet;
+use super::{ParsedSite, words};
+use crate::limits;
+use crate::screen_pop_url;
+
+type GuideKey = SiteKey<AgentScriptSpec>;
+type GuideStepKey = SiteKey<AgentScriptStep>;
+type GuideChoiceKey = SiteKey<AgentScriptChoice>;
+
+pub(super) const OUTCOME: &[NameKey] = &[
+    NameKey::manual(
+        "name",
+        "\"complaint/late delivery\"",
+        "outcome name, with up to three levels separated by `/`; only leaf outcomes can be \
+         selected. On a phone, agents select by position in the file: `*161` is the first",
+    )
+    .since(1)
+    .required(),
+    NameKey::manual(
+        "case",
+        "\"complaint\"",
+        "case type to open, unless the call already has a case. Lets phone-only agents open a \
+         case with the outcome's feature code",
+    )
+    .since(1),
+    NameKey::manual(
+        "client",
+        "\"acme\"",
+        "[client](../supervisors/clients.md) that the outcome belongs to; shared by default",
+    )
+    .since(2),
+];
+
+pub(super) const GUIDE: &[GuideKey] = &[
+    GuideKey::manual(
+        "name",
+        "\"order\"",
+        "script name, referenced by `script` in queues",
+    )
+    .since(1)
+    .required(),
+    GuideKey::manual(
+        "client",
+        "\"acme\"",
+        "the only client that may use the script; shared by default",
+    )
+    .since(2),
+    GuideKey::custom(
+        "steps",
+        "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
+        "script steps, starting with the first; see below",
+        |reading, guide, part| {
+            guide.steps = reading.guide_steps(part)?;
+            Ok(())
+        },
+    )
+    .since(1)
+    .required()
+    .display_with(|guide| words::list(guide.steps.iter().map(step_words))),
+    GuideKey::manual(
+        "version",
+        "2",
+        "version of these steps; `script = \"NAME@VERSION\"` pins it",
+    )
+    .since(3),
+    GuideKey::manual(
+        "previous",
+        "[{version = 1, steps = [{id = \"hello\", say = \"Hello\"}]}]",
+        "earlier versions that are still pinned, each with `version` and `steps`",
+    )
+    .since(3)
+    .requires("version"),
+];
+
+/// A step as the list of changes shows it. What the agent says there may be long.
+fn step_words(step: &AgentScriptStep) -> String {
+    format!("{} {}", step.id, words::short_hash(&format!("{step:?}")))
+}
+
+/// The keys of a step of such a script.
+pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
+    GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script")
+        .since(1)
+        .required(),
+    GuideStepKey::text(
+        "say",
+        "\"May I have your number?\"",
+        "text for the agent to read",
+        |_, step, text| {
+            let most = limits::GUIDE_TEXT_BYTES_MAX;
+            if text.value.trim().is_empty() || text.value.len() > most {
+                let wanted = format!("1 to {most} bytes of text");
+                return Err(invalid_value(
+                    &text,
+                    &wanted,
+                    "enter the text for the agent to read",
+                ));
+            }
+            step.say = text.value;
+            Ok(())
+        },
+    )
+    .since(1)
+    .required(),
+    GuideStepKey::custom(
+        "choices",
+        "[{label = \"no\", go = \"hello\"}]",
+        "branches, each with a `label` and the next step in `go`; omit in a final step",
+        |reading, step, part| {
+            step.choices = reading.guide_choices(part)?;
+            Ok(())
+        },
+    )
+    .since(1),
+];
+
+/// The keys of an answer of such a step.
+const GUIDE_CHOICE: &[GuideChoiceKey] = &[
+    GuideChoiceKey::manual("label", "\"no\"", "choice label")
+        .since(1)
+        .required(),
+    GuideChoiceKey::text("go", "\"hello\"", "next step", |_, choice, text| {
+        choice.go = text.value;
+        Ok(())
+    })
+    .since(1)
+    .required(),
+];
+
+pub(super) const FAQ: &[NameKey] = &[NameKey::manual(
+    "file",
+    "\"faq.csv\"",
+    "CSV file or workbook with the columns `question`, `answer` and optionally `keywords`; up to 10,000 entries",
+).since(1)
+.required(), NameKey::manual("client", "\"acme\"", "client that the entries belong to; shared by default").since(2)];
+
+pub(super) const CITY: &[NameKey] = &[
+    NameKey::manual(
+        "prefix",
+        "\"+493361\"",
+        "number prefix, including the country code",
+    )
+    .since(1)
+    .required(),
+    NameKey::manual("name", "\"Fürstenwalde\"", "city name shown to agents")
+        .since(1)
+        .required(),
+];
+
+/// Whether the agents of a queue choose an outcome.
+pub(super) const RULE: QueueKey = QueueKey::text(
+    "outcome",
+    "\"forced\"",
+    "whether an `[[outcome]]` is optional (`asked`) or required (`forced`); `forced` extends \
+     wrap-up until one is chosen, for up to five minutes",
+    |reading, queue, text| {
+        queue.outcome = one_of(
+            &text,
+            "a valid outcome policy",
+            &OutcomeRule::ALL,
+            OutcomeRule::as_str,
+        )?;
+        let has_some = reading.read.site.all_outcomes().next().is_some();
+        if queue.outcome == OutcomeRule::Forced && !has_some {
+            let next = "add an [[outcome]] with a name";
+            return Err(invalid_value(&text, "allowed without outcomes", next));
+        }
+        Ok(())
+    },
+)
+.since(1)
+.display_with(|queue| queue.outcome.as_str().to_owned());
+
+/// The script of a queue.
+pub(super) const SCRIPT: QueueKey = QueueKey::text(
+    "script",
+    "\"order\"",
+    "agent script (`[[script]]`) shown during the call",
+    |reading, queue, text| {
+        queue.guide = Some(reading.agent_script_named(text)?);
+        Ok(())
+    },
+)
+.since(1)
+.display_with(|queue| words::optional(queue.guide.as_ref()));
+
+/// The page that a queue opens.
+pub(super) const POP: QueueKey = QueueKey::text(
+    "pop",
+    "\"https://crm.example/?phone={number}&call={call}\"",
+    "screen pop URL, opened for the agent with each call. Placeholders: `{number}`, `{call}`, \
+     `{to}`, `{customer}`, `{queue}`, `{agent}` and any variable of the [call data](../operators/call-data.md)",
+    |reading, queue, text| { queue.pop = Some(page_url(text.clone())?); reading.pop_urls.push(text);
+        Ok(())
+    },
+).since(1)
+.display_with(|queue| words::optional(queue.pop.as_ref()));
+
+/// The address of a page that agents' screens can open.
+pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
+    let why = match screen_pop_url::check(&text.value) {
+        Err(why) => why,
+        Ok(()) if text.value.len() > limits::POP_BYTES_MAX => "is too long".to_owned(),
+        Ok(()) => return Ok(text.value),
+    };
+    let what = format!("screen pop URL \"{}\" {why}", text.value);
+    let next = "use a URL such as https://crm.example/?phone={number}";
+    Err(value_error(what, next, text.place))
+}
+
+/// True for an outcome like `complaint/late delivery` below `complaint`.
+fn is_below(one: &str, other: &str) -> bool {
+    let rest = one.strip_prefix(other);
+    rest.is_some_and(|rest| rest.starts_with('/'))
+}
+
+/// Refuses a list that has more than `most` entries.
+fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), OperatorError> {
+    if count <= most {
+        return Ok(());
+    }
+    let next = format!("use at most {most}");
+    Err(value_error(format!("{count} {what}"), next, place))
+}
+
+impl SiteReader<'_> {
+    /// The name of a script that the site has.
+    pub(super) fn agent_script_named(
+        &self,
+        text: Located<String>,
+    ) -> Result<String, OperatorError> {
+        let known = self.read.site.workplace.guides.keys();
+        let known = known.map(String::as_str);
+        check_reference("script", &text.value, &text.place, known)?;
+        Ok(text.value)
+    }
+
+    /// Reads `[[outcome]]`.
+    pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        check(&[OUTCOME], self, &mut part)?;
+        let name = read_label(&mut part, "name")?;
+        let levels: Vec<&str> = name.value.split('/').collect();
+        let is_level = |level: &&str| !level.is_empty() && level.trim() == *level;
+        let fits = levels.len() <= limits::OUTCOME_LEVELS_MAX && levels.iter().all(is_level);
+        if !fits || name.value == NONE_GIVEN {
+            let next = "use a value such as \"complaint/late delivery\"";
+            return Err(invalid_value(
+                &name,
+                "an outcome of one to three levels",
+                next,
+            ));
+        }
+        let case = part.text("case")?;
+        if let Some(kind) = &case {
+            let known = self.read.site.case_kinds().into_keys();
+            let known = known.map(KindName::as_str).collect::<Vec<_>>();
+            check_reference("case", &kind.value, &kind.place, known.into_iter())?;
+        }
+        let client = self.owning_client(&mut part)?;
+        let site = &mut self.read.site;
+        // Different clients may use the same name.
+        let outcomes: Vec<&String> = match &client {
+            Some(client) => site.outcomes_for(Some(client)).collect(),
+            None => site.all_outcomes().collect(),
+        };
+        if outcomes.contains(&&name.value) {
+            return Err(duplicate("outcome", &name));
+        }
+        let mut others = outcomes.iter();
+        if others.any(|other| is_below(other, &name.value) || is_below(&name.value, other)) {
+            let next = "remove the parent outcome";
+            return Err(invalid_value(
+                &name,
+                "allowed: one outcome cannot be the parent of another",
+                next,
+            ));
+        }
+        let (outcomes, cases) = match client.and_then(|client| site.clients.get_mut(&client)) {
+            Some(spec) => (&mut spec.outcomes, &mut spec.outcome_cases),
+            None => (&mut site.workplace.outcomes, &mut site.workplace.cases),
+        };
+        if let Some(kind) = case {
+            let kind = KindName::from(kind.value);
+            cases.insert(name.value.clone(), kind);
+        }
+        outcomes.push(name.value);
+        few(
+            outcomes.len(),
+            limits::OUTCOMES_MAX,
+            "outcomes",
+            part.location(),
+        )
+    }
+
+    /// Reads `[[script]]`.
+    pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        let mut guide = AgentScriptSpec::default();
+        fill(&[GUIDE], self, &mut part, &mut guide)?;
+        let name = read_name(&mut part, "name")?;
+        let versions = self.script_versions(&mut part, &name.value, &guide)?;
+        if let Some(client) = part.text("client")? {
+            for own in versions.iter().map(|(own, _)| own).chain([&name.value]) {
+                self.script_owners.push((own.clone(), client.clone()));
+            }
+        }
+        let guides = &mut self.read.site.workplace.guides;
+        guides.extend(versions);
+        let known = guides.insert(name.value.clone(), guide);
+        known.map_or(Ok(()), |_| Err(duplicate("script", &name)))
+    }
+
+    pub(super) fn guide_steps(
+        &mut self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Vec<AgentScriptStep>, OperatorError> {
+        let place = part.location();
+        let parts = part.sections("steps")?;
+        few(parts.len(), limits::GUIDE_STEPS_MAX, "steps", place)?;
+        let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(parts.len());
+        let mut places = Vec::with_capacity(parts.len());
+        for mut part in parts {
+            let mut step = AgentScriptStep::default();
+            fill(&[GUIDE_STEP], self, &mut part, &mut step)?;
+            let id = read_name(&mut part, "id")?;
+            if steps.iter().any(|other| other.id == id.value) {
+                return Err(duplicate("step", &id));
+            }
+            step.id = id.value;
+            steps.push(step);
+            places.push(part.location());
+        }
+        let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
+        for (step, place) in steps.iter().zip(&places) {
+            for choice in &step.choices {
+                check_reference("step", &choice.go, place, ids.iter().copied())?;
+            }
+        }
+        Ok(steps)
+    }
+
+    fn guide_choices(
+        &mut self,
+        part: &mut Part<'_, '_>,
+    ) -> Result<Vec<AgentScriptChoice>, OperatorError> {
+        let place = part.location();
+        let parts = part.sections("choices")?;
+        few(parts.len(), limits::GUIDE_CHOICES_MAX, "choices", place)?;
+        let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(parts.len());
+        for mut part in parts {
+            let mut choice = AgentScriptChoice::default();
+            fill(&[GUIDE_CHOICE], self, &mut part, &mut choice)?;
+            let label = read_label(&mut part, "label")?;
+            // Records name the answer that was chosen by its label.
+            if choices.iter().any(|other| other.label == label.value) {
+                return Err(duplicate("choice", &label));
+            }
+            choice.label = label.value;
+            choices.push(choice);
+        }
+        Ok(choices)
+    }
+
+    /// Reads `[[faq]]`.
+    pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        check(&[FAQ], self, &mut part)?;
+        let file = part.required("file")?;
+        let sheet = Sheet::new(&file.value, self.attachment(&file)?);
+        let require = |table: &Table| table.require(&["question"]).and(table.require(&["answer"]));
+        let (entries, warnings) = sheet.read(
+            &self.read.site,
+            &faq_schema(),
+            require,
+            limits::FAQ_MAX,
+            faq_entry,
+        )?;
+        self.read.ineffective.extend(warnings);
+        let client = self.owning_client(&mut part)?;
+        if let Some(spec) = client
+            .as_ref()
+            .and_then(|client| self.read.site.clients.get_mut(client))
+        {
+            spec.has_faq = true;
+        }
+        let faq = &mut self.read.site.workplace.faq;
+        faq.extend(entries.into_iter().map(|entry| FaqEntry {
+            client: client.clone(),
+            ..entry
+        }));
+        few(faq.len(), limits::FAQ_MAX, "FAQ entries", part.location())?;
+        let keywords = |entry: &FaqEntry| entry.keywords.iter().map(String::len).sum::<usize>();
+        let bytes = |entry: &FaqEntry| entry.question.len() + entry.answer.len() + keywords(entry);
+        let bytes: usize = faq.iter().map(bytes).sum();
+        few(
+            bytes,
+            limits::FAQ_BYTES_MAX,
+            "bytes of FAQ text",
+            part.location(),
+        )
+    }
+
+    /// Reads `[[city]]`.
+    pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
+        check(&[CITY], self, &mut part)?;
+        let prefix = part.required("prefix")?;
+        let city = read_label(&mut part, "name")?;
+        let digits = numbering::strip_separators(&prefix.value);
+        let digits = digits.and_then(|digits| Some(digits.strip_prefix('+')?.to_owned()));
+        let digits = digits
+            .filter(|digits| (2..=strowger_model::number::DIGITS_MAX).contains(&digits.len()));
+        let digits = digits.ok_or_else(|| {
+            let next = "use a value such as \"+493361\"";
+            invalid_value(&prefix, "a number prefix with a country code", next)
+        })?;
+        let known = self.read.site.workplace.cities.insert(digits, city.value);
+        known.map_or(Ok(()), |_| Err(duplicate("city", &prefix)))
+    }
+}
+
+/// Puts the usual questions into a file of their own.
+pub(super) fn extract_faqs(read: &mut ParsedSite) {
+    let workplace = &mut read.site.workplace;
+    let entries = std::mem::take(&mut workplace.faq);
+    // Texts always have a form in JSON.
+    let Ok(bytes) = serde_json::to_vec(&entries) else {
+        return;
+    };
+    if entries.is_empty() {
+        return;
+    }
+    let blob = BlobId(*blake3::hash(&bytes).as_bytes());
+    let count = u64::try_from(entries.len()).unwrap_or(u64::MAX);
+    workplace.questions = Some(FaqFile { blob, count });
+    read.blobs.insert(blob, bytes);
+}
+
+fn faq_schema() -> Schema {
+    Schema::new([
+        Field::new("question", "questions frage 问题"),
+        Field::new("answer", "answers antwort 答案 回答"),
+        Field::new("keywords", "keyword tags stichwörter stichworte 关键词"),
+        // A counter in `faq export`, which is not read back and merits no warning.
+        Field::new("opened", ""),
+    ])
+}
+
+fn faq_entry(table: &Table, row: &Row) -> Result<FaqEntry, Error> {
+    let Some((question, answer)) = table.value(row, "question").zip(table.value(row, "answer"))
+    else {
+        return Err(Error::new(
+            "the question or the answer is missing",
+            "fill in both, or remove the line",
+        ));
+    };
+    let is_separator = |char: char| char.is_whitespace() || ",;，；、".contains(char);
+    let keywords = table
+        .value(row, "keywords")
+        .unwrap_or_default()
+        .split(is_separator);
+    Ok(FaqEntry {
+        client: None,
+        question: question.to_owned(),
+        answer: answer.to_owned(),
+        keywords: keywords
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use strowger_model::site::FaqEntry;
+
+    use super::super::{ParsedSite, read};
+
+    /// The usual questions as each node has them.
+    fn questions(read: &ParsedSite) -> Vec<FaqEntry> {
+        let file = read.site.workplace.questions.expect("there are some");
+        let entries = serde_json::from_slice(&read.blobs[&file.blob]);
+        let entries: Vec<FaqEntry> = entries.expect("a list");
+        assert_eq!(file.count, entries.len() as u64);
+        assert!(read.site.blobs.contains_key(&file.blob), "nodes fetch it");
+        entries
+    }
+
+    const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n\
+        [tenant]\nname = \"t\"\ndomain = \"t.example\"\n";
+
+    fn files(faq: &str) -> BTreeMap<String, Vec<u8>> {
+        [("faq.csv".to_owned(), faq.as_bytes().to_vec())].into()
+    }
+
+    #[test]
+    fn site_gives_agents_what_their_screens_show() {
+        let text = format!(
+            "{SITE}[[outcome]]\nname = \"order\"\n[[outcome]]\nname = \"complaint/late delivery\"\n\
+             [[script]]\nname = \"order\"\nsteps = [\n\
+             {{id = \"hello\", say = \"Hello.\", choices = [{{label = \"in a hurry\", go = \"end\"}}]}},\n\
+             {{id = \"end\", say = \"Good bye.\"}}]\n\
+             [[faq]]\nfile = \"faq.csv\"\n[[city]]\nprefix = \"+49 3361\"\nname = \"Fürstenwalde\"\n\
+             [[queue]]\nname = \"main\"\noutcome = \"forced\"\nscript = \"order\"\n\
+             pop = \"https://crm.example/{{customer}}\"\n"
+        );
+        let faq = "\u{feff}question;answer;keywords\r\n\"How long?\";\"Two\r\nyears\";guarantee, 质保\r\n";
+        let read = read("site.toml", &text, &files(faq)).expect("valid");
+        let (site, faq) = (&read.site, questions(&read));
+        let own = &site.workplace;
+        assert_eq!(own.outcomes, ["order", "complaint/late delivery"]);
+        assert_eq!(own.guides["order"].steps[0].choices[0].go, "end");
+        assert_eq!(own.cities["493361"], "Fürstenwalde");
+        assert_eq!(faq[0].answer, "Two\nyears");
+        assert_eq!(faq[0].keywords, ["guarantee", "质保"]);
+        let queue = &site.queues[&"main".into()];
+        assert_eq!(queue.guide.as_deref(), Some("order"));
+        assert!(queue.pop.is_some());
+    }
+
+    #[test]
+    fn questions_are_read_as_they_were_exported() {
+        let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
+        let faq = "\u{feff}question,answer,keywords,opened\r\n\
+                   '+49 or 0049?,'0049,\"prefix, abroad\",12\r\n'Quoted',It stays,,\r\n";
+        let faq = questions(&read("site.toml", &text, &files(faq)).expect("valid"));
+        let texts = faq.iter();
+        let texts = texts.map(|one| (one.question.as_str(), one.answer.as_str()));
+        let wanted = [("+49 or 0049?", "0049"), ("'Quoted'", "It stays")];
+        assert_eq!(texts.collect::<Vec<_>>(), wanted);
+        assert_eq!(faq[0].keywords, ["prefix", "abroad"]);
+    }
+
+    #[test]
+    fn an_unquoted_comma_does_not_truncate_an_answer() {
+        let text = format!("{SITE}[[faq]]\nfile = \"faq.csv\"\n");
+        let fault = read(
+            "site.toml",
+            &text,
+            &files("Question,Answer\nOpen?,Yes,until noon\n"),
+        )
+        .expect_err("too wide");
+        assert_eq!(fault.place.as_deref(), Some("faq.csv:2"));
+    }
+
+    #[test]
+    fn mistakes_are_told_with_their_line() {
+        let faq = "question,answer\nWhy?,\n";
+        for (rest, place, words) in [
+            (
+                "[[outcome]]\nname = \"a/b/c/d\"",
+                "site.toml:7",
+                "three levels",
+            ),
+            (
+                "[[outcome]]\nname = \"none given\"",
+                "site.toml:7",
+                "three levels",
+            ),
+            (
+                "[[outcome]]\nname = \"a\"\n[[outcome]]\nname = \"a\"",
+                "site.toml:9",
+                "already",
+            ),
+            (
+                "[[outcome]]\nname = \"a/b\"\n[[outcome]]\nname = \"a\"",
+                "site.toml:9",
+                "cannot be the parent of another",
+            ),
+            (
+                "[[queue]]\nname = \"q\"\noutcome = \"forced\"",
+                "site.toml:8",
+                "without outcomes",
+            ),
+            (
+                "[[queue]]\nname = \"q\"\nscript = \"x\"",
+                "site.toml:8",
+                "unknown script",
+            ),
+            (
+                "[[queue]]\nname = \"q\"\npop = \"x:y\"",
+                "site.toml:8",
+                "must start with",
+            ),
+            (
+                "[[script]]\nname = \"s\"\nsteps = [{id = \"a\", say = \"b\", \
+                 choices = [{label = \"c\", go = \"d\"}]}]",
+                "site.toml:8",
+                "unknown step `d`",
+            ),
+            (
+                "[[script]]\nname = \"s\"\nsteps = [{id = \"a\", say = \"b\", \
+                 choices = [{label = \"c\", go = \"a\"}, {label = \"c\", go = \"a\"}]}]",
+                "site.toml:8",
+                "choice c already exists",
+            ),
+            (
+                "[[faq]]\nfile = \"faq.csv\"",
+                "faq.csv:2",
+                "answer is missing",
+            ),
+            (
+                "[[city]]\nprefix = \"030\"\nname = \"B\"",
+                "site.toml:7",
+                "country code",
+            ),
+        ] {
+            let text = format!("{SITE}{rest}\n");
+            let fault = read("site.toml", &text, &files(faq)).map(drop);
+            let fault = fault.expect_err(rest).to_string();
+            assert!(
+                fault.contains(place) && fault.contains(words),
+                "{rest}: {fault}"
+            );
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! QueueStatus, QueueSummary and QueueReset.
+
+use std::sync::Arc;
+
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api as api;
+use strowger_api::{Action, ops};
+use strowger_model::ids::QueueName;
+use strowger_model::statistics::tally::{QueueTotals, StatsRow, Subject};
+use strowger_service::crm::customers::tenant_and_site;
+use strowger_service::view;
+
+use super::Manager;
+use super::channel::{Channel, channels, or_unknown};
+use super::members::{is_at, members};
+use super::message::Request;
+use super::response::{Outcome, Response};
+use crate::view::Call;
+
+pub(super) struct Queue {
+    pub(super) name: QueueName,
+    pub(super) live: api::Queue,
+    pub(super) totals: QueueTotals,
+    pub(super) max_length: Option<u64>,
+    pub(super) target_s: u64,
+    pub(super) weight: i64,
+}
+
+pub(super) struct Caller<'c> {
+    pub(super) channel: Channel<'c>,
+    pub(super) position: u64,
+    pub(super) wait_s: u64,
+    pub(super) priority: i64,
+}
+
+impl Manager {
+    pub(super) fn queue_status(&self, request: &Request, response: &mut Response) -> Outcome {
+        let queues = self.queues(request.get("Queue"))?;
+        let (agents, calls) = (self.session.agents(), self.session.calls());
+        response.start_list("Queue status will follow");
+        for queue in queues {
+            let [level, level2] = queue.service_levels();
+            response
+                .item("QueueParams")
+                .put("Queue", &queue.name)
+                .put("Max", queue.max_length.unwrap_or(0))
+                .put("Strategy", queue.strategy())
+                .put("Calls", queue.live.waiting)
+                .put("Holdtime", queue.hold_s())
+                .put("TalkTime", queue.talk_s())
+                .put("Completed", queue.totals.answered)
+                .put("Abandoned", queue.totals.abandoned)
+                .put("ServiceLevel", queue.target_s)
+                .put("ServicelevelPerf", level)
+                .put("ServicelevelPerf2", level2)
+                .put("Weight", queue.weight);
+            for member in members(&agents, &queue.name) {
+                if request.get("Member").is_none_or(|only| {
+                    only == member.name || only == member.interface || is_at(member.agent, only)
+                }) {
+                    member.put(&mut response.item("QueueMember"), ["Name", "Location"]);
+                }
+            }
+            for caller in self.callers(&calls, &queue.name) {
+                let channel = caller.channel;
+                response
+                    .item("QueueEntry")
+                    .put("Queue", &queue.name)
+                    .put("Position", caller.position)
+                    .put("Channel", channel.name())
+                    .put("Uniqueid", channel.unique_id())
+                    .put("CallerIDNum", or_unknown(&channel.leg.number))
+                    .put("CallerIDName", or_unknown(&channel.leg.name))
+                    .put("ConnectedLineNum", "unknown")
+                    .put("ConnectedLineName", "unknown")
+                    .put("Wait", caller.wait_s)
+                    .put("Priority", caller.priority);
+            }
+        }
+        response.end_list("QueueStatusComplete")
+    }
+
+    pub(super) fn queue_summary(&self, request: &Request, response: &mut Response) -> Outcome {
+        let queues = self.queues(request.get("Queue"))?;
+        response.start_list("Queue summary will follow");
+        for queue in queues {
+            response
+                .item("QueueSummary")
+                .put("Queue", &queue.name)
+                .put("LoggedIn", queue.live.agents_signed_in)
+                .put("Available", queue.live.agents_ready)
+                .put("Callers", queue.live.waiting)
+                .put("HoldTime", queue.hold_s())
+                .put("TalkTime", queue.talk_s())
+                .put("LongestHoldTime", queue.live.longest_wait_ms / 1_000);
+        }
+        response.end_list("QueueSummaryComplete")
+    }
+
+    pub(super) async fn queue_reset(&self, request: &Request, response: &mut Response) -> Outcome {
+        for queue in self.queues(request.get("Queue"))? {
+            self.session
+                .command(Action::QueueReset {
+                    queue: queue.live.name,
+                })
+                .await?;
+        }
+        response.done("Queue stats reset successfully")
+    }
+
+    /// The queues in scope, or only one of them.
+    pub(super) fn queues(&self, only: Option<&str>) -> Outcome<Vec<Queue>> {
+        let scope = self.session.authorize(ops::queue_list::OPERATION)?.scope;
+        let (tenant, site) = tenant_and_site(&self.cti.context)?;
+        let now = self.cti.context.now();
+        let state = self.cti.context.state.read();
+        let statistics =
+            strowger_analytics::statistics::live_for(&state, StatsGrouping::Queue, now, &scope);
+        let queues = view::acd::queues(&state, now)
+            .into_iter()
+            .filter_map(|live| {
+                let name = QueueName::from(live.name.as_str());
+                if !scope.has_queue(&name)
+                    || only.is_some_and(|only| !only.eq_ignore_ascii_case(&live.name))
+                {
+                    return None;
+                }
+                let spec = site.queues.get(&name)?;
+                let row = state
+                    .figures
+                    .get(&(tenant.clone(), Subject::Queue(name.clone())));
+                Some(Queue {
+                    totals: totals(statistics.iter().find(|one| one.name == live.name)?, row),
+                    max_length: spec
+                        .treatment
+                        .max_length
+                        .as_ref()
+                        .map(|(length, _)| u64::from(*length)),
+                    target_s: spec.sl_ms / 1_000,
+                    weight: spec.weight,
+                    name,
+                    live,
+                })
+            });
+        Ok(queues.collect())
+    }
+
+    /// The callers who wait in a queue, by position.
+    pub(super) fn callers<'c>(&self, calls: &'c [Arc<Call>], queue: &QueueName) -> Vec<Caller<'c>> {
+        let now = self.cti.context.now();
+        let state = self.cti.context.state.read();
+        let waiting = calls
+            .iter()
+            .filter(|call| call.queue.as_ref() == Some(queue));
+        let mut callers: Vec<Caller<'c>> = waiting
+            .filter_map(|call| {
+                let visit = call.row.visit.as_ref()?;
+                Some(Caller {
+                    channel: channels(call).next()?,
+                    position: state.queue_position(&call.row).unwrap_or(call.position),
+                    wait_s: now.since(visit.entered_at) / 1_000,
+                    priority: visit.own_priority(),
+                })
+            })
+            .collect();
+        callers.sort_by_key(|caller| caller.position);
+        callers
+    }
+}
+
+impl Queue {
+    pub(super) fn strategy(&self) -> String {
+        match self.live.strategy.as_str() {
+            "longest-idle" => "leastrecent".to_owned(),
+            "round-robin" => "rrmemory".to_owned(),
+            name => name.replace('-', ""),
+        }
+    }
+
+    pub(super) fn hold_s(&self) -> u64 {
+        self.totals.answered_wait_ms / self.totals.answered.max(1) / 1_000
+    }
+
+    pub(super) fn talk_s(&self) -> u64 {
+        (self.totals.talk_ms + self.totals.hold_ms) / self.totals.answered.max(1) / 1_000
+    }
+
+    /// Asterisk's percentages: of the answered calls, and of the answered and abandoned ones.
+    pub(super) fn service_levels(&self) -> [String; 2] {
+        let totals = &self.totals;
+        [
+            (totals.answered_in_target, totals.answered),
+            (
+                totals.answered_in_target + totals.abandoned_in_target,
+                totals.answered + totals.abandoned,
+            ),
+        ]
+        .map(|(part, all)| {
+            let permille = (part * 1_000 + all / 2) / all.max(1);
+            format!("{}.{}", permille / 10, permille % 10)
+        })
+    }
+}
+
+/// The totals since the last reset, unless the reader sees less because the queue has changed owners since.
+fn totals(visible: &api::CallStats, row: Option<&StatsRow>) -> QueueTotals {
+    row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.tally)))
+        .filter(|recent| {
+            recent.answered <= visible.answered && recent.abandoned <= visible.abandoned
+        })
+        .unwrap_or(QueueTotals {
+            answered: visible.answered,
+            answered_in_target: visible.answered_in_target,
+            abandoned: visible.abandoned,
+            abandoned_in_target: visible.abandoned_in_target,
+            answered_wait_ms: visible.answered_wait_ms,
+            talk_ms: visible.talk_ms,
+            hold_ms: visible.hold_ms,
+        })
+}

@@ -1,0 +1,100 @@
+//! CoreSettings, CoreStatus and UserEvent.
+
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api::{Action, ops};
+
+use super::call_actions::all;
+use super::message::Request;
+use super::response::{Outcome, Response};
+use super::{Manager, VERSION};
+
+/// Clients select their dialect by it.
+pub(super) const ASTERISK_VERSION: &str = "22.0.0";
+
+impl Manager {
+    pub(super) fn core_settings(&self, response: &mut Response) -> Outcome {
+        self.session.principal()?;
+        response
+            .success()
+            .put("AMIversion", VERSION)
+            .put("AsteriskVersion", ASTERISK_VERSION)
+            .put(
+                "SystemName",
+                format!("Strowger {}", strowger_platform::VERSION),
+            )
+            .put("CoreMaxCalls", 0)
+            .put("CoreMaxLoadAvg", "0.000000")
+            .put("CoreRunUser", "")
+            .put("CoreRunGroup", "")
+            .put("CoreMaxFilehandles", 0)
+            .put("CoreRealTimeEnabled", "No")
+            .put("CoreCDRenabled", "Yes")
+            .put("CoreHTTPenabled", "No")
+            .put("SoundsSearchCustomDir", "No");
+        Ok(())
+    }
+
+    pub(super) fn core_status(&self, response: &mut Response) -> Outcome {
+        let (processed, now) = (self.processed_calls()?, self.cti.context.now());
+        let mut message = response.success();
+        for (prefix, age_s) in ["CoreStartup", "CoreReload"]
+            .into_iter()
+            .zip(self.uptimes_s())
+        {
+            let at = now.before(age_s * 1_000).rfc3339();
+            message
+                .put_as(prefix, "Date", at.get(..10).unwrap_or_default())
+                .put_as(prefix, "Time", at.get(11..19).unwrap_or_default());
+        }
+        // Asterisk counts channels here.
+        message
+            .put("CoreCurrentCalls", all(&self.session.calls()).count())
+            .put("CoreProcessedCalls", processed);
+        Ok(())
+    }
+
+    pub(super) async fn user_event(&self, request: &Request, response: &mut Response) -> Outcome {
+        let mut headers = Vec::new();
+        for (name, value) in request.headers() {
+            // Some libraries serialise a whole event object, including its class.
+            if !matches!(
+                name.to_ascii_lowercase().as_str(),
+                "action" | "userevent" | "privilege"
+            ) {
+                headers.push(format!("{name}: {value}"));
+            }
+        }
+        let name = request.get("UserEvent").unwrap_or_default().to_owned();
+        self.session
+            .command(Action::UserEvent { name, headers })
+            .await?;
+        response.done("Event Sent")
+    }
+
+    /// The time since this node started, and since it last loaded a site.
+    pub(super) fn uptimes_s(&self) -> [u64; 2] {
+        let (uptime, now) = (self.cti.started.elapsed().as_secs(), self.cti.context.now());
+        let state = self.cti.context.state.read();
+        let reloads = state
+            .sites
+            .values()
+            .map(|row| now.since(row.applied_at) / 1_000);
+        [uptime, reloads.fold(uptime, u64::min)]
+    }
+
+    /// The calls that have ever entered the queues in scope.
+    pub(super) fn processed_calls(&self) -> Outcome<u64> {
+        let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
+        let now = self.cti.context.now();
+        let queues = strowger_analytics::statistics::live_for(
+            &self.cti.context.state.read(),
+            StatsGrouping::Queue,
+            now,
+            &scope,
+        );
+        let visible = queues
+            .iter()
+            .filter(|queue| scope.has_queue(&queue.name.as_str().into()));
+        Ok(visible.map(|queue| queue.offered).sum())
+    }
+}

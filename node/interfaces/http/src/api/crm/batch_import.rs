@@ -1,0 +1,343 @@
+//! Files of customers and records that somebody imports, some rows at a time.
+//!
+//! Only one import runs at a time. It has one small command under way. While there are calls, it pauses before the next,
+//! so that they do not wait.
+
+use std::collections::BTreeSet;
+use std::iter::Peekable;
+use std::vec::IntoIter;
+
+use axum::Json;
+use strowger_api as api;
+use strowger_model::command::{Command, CrmChange, ImportBatch, Reply};
+use strowger_model::crm::{PastContact, Profile, RecordContent, RejectedRow};
+use strowger_model::ids::{CustomerId, TenantId};
+use strowger_model::limits as core_limits;
+use strowger_model::number::E164;
+use strowger_model::ports::RowsRead;
+use strowger_service::commit::commit;
+use strowger_service::crm::customers::{invalid_body, propose, read_blocking};
+use strowger_service::error::ApiError;
+use strowger_service::idempotency;
+use strowger_service::outbound::do_not_call;
+use strowger_service::{NodeContext, view};
+
+use crate::limits;
+
+/// A row of a file that can be taken.
+pub(crate) enum Row {
+    /// A customer.
+    Customer(Profile),
+    /// A customer who was merged into this other one. The row changes nothing.
+    Merged(Profile, CustomerId),
+    /// A record.
+    Record(RecordContent),
+    /// A past contact.
+    Contact(Box<PastContact>),
+    /// Nothing new: the customer or record has all of this from an earlier file already, and what people have written
+    /// since stays. So no node has to look at the row again. Of a record, the row is still needed for doubts.
+    Same(Option<RecordContent>),
+}
+
+/// The place of an upload in its file.
+pub(crate) struct BatchPosition {
+    /// Id of the import.
+    pub(crate) import: String,
+    /// Rows of the file before it.
+    pub(crate) offset: u64,
+    /// Begins the import anew.
+    pub(crate) restart: bool,
+    /// No rows follow.
+    pub(crate) last: bool,
+    /// Its rows, without those that the sender could not read.
+    pub(crate) rows: usize,
+    /// The lines that the sender could not read.
+    pub(crate) rejects: Vec<api::CustomerReject>,
+    /// The columns of the file; without any, each row replaces all of its customer or record.
+    pub(crate) columns: BTreeSet<String>,
+    /// The file counts in all its columns, whatever people have written there.
+    pub(crate) overwrites: bool,
+}
+
+/// The rows of an upload with their lines, and why some cannot be taken.
+pub(crate) type Rows = Vec<(u64, Result<Row, String>)>;
+
+/// Validates rows against the store, on a thread that may block.
+type Read = Box<dyn FnOnce(&dyn RowsRead) -> Rows + Send>;
+
+/// A batch of an import.
+pub(crate) struct Upload {
+    pub(crate) tenant: TenantId,
+    pub(crate) portion: BatchPosition,
+    pub(crate) read: Read,
+}
+
+/// The rows that [`take`] would reject.
+pub(crate) async fn check(
+    context: &NodeContext,
+    upload: Upload,
+) -> Result<Vec<api::CustomerReject>, ApiError> {
+    check_limits(&upload.portion)?;
+    Ok(rejects(&read_blocking(context, upload.read).await?))
+}
+
+fn rejects(rows: &Rows) -> Vec<api::CustomerReject> {
+    let failed = rows
+        .iter()
+        .filter_map(|(line, row)| Some((*line, api::reword(row.as_ref().err()?))));
+    failed
+        .map(|(line, reason)| api::CustomerReject { line, reason })
+        .collect()
+}
+
+fn check_limits(portion: &BatchPosition) -> Result<(), ApiError> {
+    let size = portion.rows + portion.rejects.len();
+    if size > limits::IMPORT_UPLOAD_ROWS {
+        let most = limits::IMPORT_UPLOAD_ROWS;
+        return Err(invalid_body(format!(
+            "the batch has {size} rows; the maximum is {most}"
+        )));
+    }
+    if portion.import.is_empty() || portion.import.len() > core_limits::IMPORT_TEXT_BYTES {
+        return Err(invalid_body(
+            "the import id is empty or too long".to_owned(),
+        ));
+    }
+    if portion.columns.len() > core_limits::IMPORT_COLUMNS {
+        let (count, most) = (portion.columns.len(), core_limits::IMPORT_COLUMNS);
+        let what = format!("the file has {count} columns; the maximum is {most}");
+        return Err(ApiError::bad_request(
+            what,
+            "remove unused columns, or ignore them with --map COLUMN=-",
+        ));
+    }
+    Ok(())
+}
+
+/// Imports a batch.
+pub(crate) async fn import_batch(
+    context: &NodeContext,
+    upload: Upload,
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    let Upload {
+        tenant,
+        portion,
+        read,
+    } = upload;
+    check_limits(&portion)?;
+    let zone = context.zone();
+    let today = strowger_analytics::statistics::format_time(context.now(), &zone, "%Y-%m-%d");
+    let _turn = context
+        .imports
+        .acquire()
+        .await
+        .map_err(|_| ApiError::no_quorum())?;
+    let owner = tenant.clone();
+    let read = read_blocking(context, move |stored| {
+        let mut rows = read(stored);
+        // The order of the commands.
+        rows.sort_by_key(|(line, _)| *line);
+        (
+            unlisted(stored, &owner, &rows),
+            doubts(&rows, &today),
+            rejects(&rows),
+            Rest::new(portion, rows),
+        )
+    });
+    let (mut opt_outs, doubts, rejects, mut left) = read.await?;
+    if !context.has_level(3) {
+        // First, so that no campaign can pick these customers up.
+        let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
+        for change in do_not_call::global_list_changes(&numbers, do_not_call::FLAGGED) {
+            propose(context, None, change).await?;
+        }
+    }
+    let mut last = idempotency::committed_reply();
+    let imported = left.resume_after(last.as_ref());
+    let mut opt_outs = opt_outs.into_iter().skip(imported);
+    let has_calls = || !context.state.read().calls.is_empty();
+    let most = match has_calls() {
+        true => limits::IMPORT_COMMAND_ROWS,
+        false => limits::IMPORT_QUIET_ROWS,
+    };
+    let most = idempotency::pinned("batch size", most);
+    while let Some(batch) = left.next(most) {
+        let numbers: Vec<E164> = opt_outs.by_ref().take(batch.rows.len()).flatten().collect();
+        let command = Command::crm(
+            tenant.clone(),
+            match numbers.is_empty() {
+                true => CrmChange::Import(batch),
+                false => CrmChange::ImportWithDnc(Box::new(batch), numbers),
+            },
+        );
+        let begun = tokio::time::Instant::now();
+        last = Some(commit(context, &command, limits::IMPORT_COMMIT_DEADLINE).await?);
+        if has_calls() {
+            // The busier the cluster, the longer a commit takes, and the longer this pause.
+            let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
+            tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
+        }
+    }
+    match last {
+        Some(Reply::Import(row)) => Ok(Json(api::CustomerImport {
+            doubts,
+            rejects,
+            ..view::crm::import(&row)
+        })),
+        _ => Err(invalid_body("the upload has no rows".to_owned())),
+    }
+}
+
+/// For each customer row, the numbers that it adds to the DNC list.
+fn unlisted(stored: &dyn RowsRead, tenant: &TenantId, rows: &Rows) -> Vec<Vec<E164>> {
+    let numbers = rows.iter().filter_map(|(_, row)| match row {
+        Ok(Row::Customer(profile) | Row::Merged(profile, _)) => {
+            Some(do_not_call::unlisted_numbers(stored, tenant, profile))
+        }
+        Ok(Row::Record(_) | Row::Contact(_) | Row::Same(_)) | Err(_) => None,
+    });
+    numbers.collect()
+}
+
+/// Rows that are taken, and that are probably not meant like this, or change nothing.
+fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::CustomerReject> {
+    let doubt = |(line, row): &(u64, Result<Row, String>)| {
+        let reason = match row {
+            Ok(Row::Record(content) | Row::Same(Some(content))) => {
+                let customer = content.customer.as_ref().map(CustomerId::as_str);
+                api::record_warning(content.kind.as_str(), customer, &content.fields, today)?
+            }
+            Ok(Row::Merged(profile, into)) => {
+                let id = &profile.id;
+                format!("customer {id} was merged into {into}; row skipped")
+            }
+            Ok(Row::Customer(_) | Row::Contact(_) | Row::Same(None)) | Err(_) => return None,
+        };
+        Some(api::CustomerReject {
+            line: *line,
+            reason,
+        })
+    };
+    rows.iter().filter_map(doubt).collect()
+}
+
+/// The rows of an upload that no command has yet; rows that cannot be taken have become refused lines.
+struct Rest {
+    portion: BatchPosition,
+    rows: Peekable<IntoIter<Result<Row, RejectedRow>>>,
+    /// Rows of the file before the next command.
+    offset: u64,
+    is_begun: bool,
+}
+
+impl Rest {
+    fn new(mut portion: BatchPosition, rows: Rows) -> Self {
+        let refused = |line: u64, reason: String| {
+            let mut reason = reason.replace(char::is_control, " ");
+            let end = reason.floor_char_boundary(core_limits::IMPORT_TEXT_BYTES);
+            reason.truncate(end);
+            RejectedRow { line, reason }
+        };
+        let mut taken: Vec<(u64, Result<Row, RejectedRow>)> = Vec::new();
+        for reject in std::mem::take(&mut portion.rejects) {
+            let line = reject.line;
+            taken.push((line, Err(refused(line, reject.reason))));
+        }
+        for (line, row) in rows {
+            taken.push((line, row.map_err(|reason| refused(line, reason))));
+        }
+        taken.sort_by_key(|(line, _)| *line);
+        let rows: Vec<Result<Row, RejectedRow>> = taken.into_iter().map(|(_, read)| read).collect();
+        Self {
+            offset: portion.offset,
+            portion,
+            rows: rows.into_iter().peekable(),
+            is_begun: false,
+        }
+    }
+
+    /// Skips the rows that an earlier attempt has committed. Returns how many of them are changed customers.
+    fn resume_after(&mut self, committed: Option<&Reply>) -> usize {
+        let Some(Reply::Import(progress)) = committed else {
+            return 0;
+        };
+        let count =
+            usize::try_from(progress.next.saturating_sub(self.offset)).unwrap_or(usize::MAX);
+        (self.offset, self.is_begun) = (progress.next, true);
+        self.rows
+            .by_ref()
+            .take(count)
+            .filter(|row| matches!(row, Ok(Row::Customer(_) | Row::Merged(..))))
+            .count()
+    }
+
+    /// The next command, with at most so many rows that change something. `None` if nothing is left; an upload without
+    /// rows is one command.
+    fn next(&mut self, most: usize) -> Option<ImportBatch> {
+        if self.rows.peek().is_none() && std::mem::replace(&mut self.is_begun, true) {
+            return None;
+        }
+        self.is_begun = true;
+        let portion = &self.portion;
+        let mut batch = ImportBatch {
+            import: portion.import.clone(),
+            offset: self.offset,
+            restart: portion.restart && self.offset == 0,
+            columns: portion.columns.clone(),
+            overwrites: portion.overwrites,
+            ..ImportBatch::default()
+        };
+        while batch.count - batch.unchanged < u64::try_from(most).unwrap_or(u64::MAX) {
+            let Some(read) = self.rows.next() else {
+                break;
+            };
+            batch.count += 1;
+            match read {
+                Ok(Row::Customer(profile) | Row::Merged(profile, _)) => batch.rows.push(profile),
+                Ok(Row::Record(content)) => batch.records.push(content),
+                Ok(Row::Contact(past)) => batch.contacts.push(*past),
+                Ok(Row::Same(_)) => batch.unchanged += 1,
+                Err(reject) => batch.rejects.push(reject),
+            }
+        }
+        batch.last = portion.last && self.rows.peek().is_none();
+        self.offset = self.offset.saturating_add(batch.count);
+        Some(batch)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_that_say_nothing_new_need_no_command_of_their_own() {
+        let portion = BatchPosition {
+            import: "shop.csv".to_owned(),
+            offset: 0,
+            restart: true,
+            last: true,
+            rows: 1_002,
+            rejects: Vec::new(),
+            columns: BTreeSet::new(),
+            overwrites: false,
+        };
+        let mut rows: Rows = (2..1_002).map(|line| (line, Ok(Row::Same(None)))).collect();
+        for line in [1_002, 1_003] {
+            rows.push((line, Err("no number".to_owned())));
+        }
+        let mut rest = Rest::new(portion, rows);
+        let counts = std::iter::from_fn(|| rest.next(1)).map(|batch| {
+            let rejects = batch.rejects.len();
+            (
+                batch.offset,
+                batch.count,
+                batch.unchanged,
+                rejects,
+                batch.last,
+            )
+        });
+        let wanted = [(0, 1_001, 1_000, 1, false), (1_001, 1, 0, 1, true)];
+        assert_eq!(counts.collect::<Vec<_>>(), wanted);
+    }
+}

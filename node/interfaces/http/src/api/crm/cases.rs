@@ -1,0 +1,552 @@
+//! Cases: lists and counts are read from rows, changes are proposed as commands.
+//!
+//! Times, numbers and the values of fields are normalised here, before they are proposed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query};
+use jiff::tz::TimeZone;
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api as api;
+use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
+use strowger_dialplan::phone;
+use strowger_model::command::CrmChange;
+use strowger_model::crm::case::{
+    CaseChange, CaseEdit, CaseList, CaseOwner, CaseProgress, CaseSearch, CaseState, CaseStepTarget,
+    CountBy, NOBODY, NewCase, PLACE_BYTES, SlaDuration,
+};
+use strowger_model::crm::{Case, CaseSpec, HistorySubject};
+use strowger_model::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
+use strowger_model::limits::DAY_MS;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_platform::masking::Mask;
+use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, resolve_client};
+use strowger_service::crm::fields;
+use strowger_service::desktop::notes;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::reader::{Reader, Unscoped};
+use strowger_service::security::access_scope::{AccessScope, CaseScope};
+use strowger_service::view;
+
+use super::records;
+use crate::api::call::cdrs::parse_time;
+use crate::limits;
+
+/// Days that are counted unless a request says otherwise.
+const COUNTED_DAYS: u64 = 30;
+
+/// The filters of a list.
+#[derive(Default)]
+struct Filter {
+    owners: Option<Vec<Option<CaseOwner>>>,
+    kind: Option<KindName>,
+    state: Option<CaseState>,
+    is_over: Option<bool>,
+    customer: Option<CustomerId>,
+    client: Option<ClientName>,
+    is_overdue: bool,
+    external_id: Option<String>,
+}
+
+impl Filter {
+    /// The lists that have all that is wanted, and as little else as can be.
+    fn lists(&self, scope: &CaseScope) -> Vec<CaseList> {
+        if let Some(id) = &self.external_id {
+            return vec![CaseList::External(id.clone())];
+        }
+        let customer = self.customer.clone().map(CaseList::Customer);
+        let client = self.client.clone().map(CaseList::Client);
+        let kind = self.kind.clone().map(CaseList::Kind);
+        match (customer, &self.owners) {
+            (Some(customer), _) => vec![customer],
+            (None, Some(owners)) => owners.iter().cloned().map(CaseList::Owner).collect(),
+            (None, None) => match client.or(kind) {
+                Some(list) => vec![list],
+                None => scope.lists(),
+            },
+        }
+    }
+
+    fn fits(&self, case: &Case) -> bool {
+        let content = &case.content;
+        let other_owner = self.owners.as_ref();
+        let other_owner = other_owner.is_some_and(|owners| !owners.contains(&content.owner));
+        let is_other = [
+            other_owner,
+            self.kind.as_ref().is_some_and(|kind| *kind != content.kind),
+            self.state.is_some_and(|state| state != content.state),
+            self.customer.is_some() && self.customer != content.customer,
+            self.client.is_some() && self.client != content.client,
+            self.is_overdue && !case.is_overdue(),
+        ];
+        !is_other.contains(&true)
+    }
+}
+
+fn missing(id: impl std::fmt::Display) -> ApiError {
+    ApiError::not_found(format!("case {id}"))
+}
+
+fn case_named(id: &str) -> Result<CaseId, ApiError> {
+    id.parse().map_err(|_| missing(id))
+}
+
+/// The owner that a text names: as the site writes it, or an agent by the id.
+fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
+    let agent = AgentId::from(text.trim());
+    if site.agents.contains_key(&agent) {
+        return Ok(CaseOwner::Agent(agent));
+    }
+    CaseOwner::parse(text).ok_or_else(|| {
+        let told: String = text.chars().take(40).collect();
+        format!("invalid owner \"{told}\": use agent:ID, team:NAME or queue:NAME")
+    })
+}
+
+/// The filters that a request means.
+async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
+    let site = reader.site()?;
+    let mut filter = Filter {
+        external_id: non_blank(wanted.external_id.clone()),
+        is_overdue: wanted.overdue.unwrap_or(false),
+        customer: reader.named_customer(wanted.customer.as_deref()).await?,
+        client: reader
+            .resolve_filter(StatsGrouping::Client, wanted.client.as_deref())?
+            .map(ClientName::from),
+        kind: wanted.kind.as_deref().map(KindName::from),
+        ..Filter::default()
+    };
+    if let Some(kind) = &filter.kind
+        && site.case_kind(kind).is_none()
+    {
+        let kinds = site.case_kinds();
+        let known = kinds.keys().map(|name| name.as_str());
+        return Err(ApiError::unknown_name("case type", kind.as_str(), known));
+    }
+    match wanted.state.as_deref() {
+        None => filter.is_over = Some(false),
+        Some("all") => {}
+        Some(word) => {
+            filter.state = CaseState::from_name(word);
+            filter.is_over = filter.state.map(|state| state == CaseState::Closed);
+            if filter.state.is_none() {
+                let what = format!("invalid case state \"{word}\"");
+                return Err(ApiError::bad_request(
+                    what,
+                    "use open, waiting, closed or all",
+                ));
+            }
+        }
+    }
+    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &reader.scope) {
+        (Some(true), _, AccessScope::Agent(own, _)) => {
+            let owners = site.owners_of(own).into_iter().map(Some);
+            Some(owners.collect())
+        }
+        (Some(true), ..) => {
+            let next = "specify an owner, such as owner=agent:ID";
+            return Err(ApiError::bad_request(
+                "`mine` requires an agent token",
+                next,
+            ));
+        }
+        (_, Some(NOBODY), _) => Some(vec![None]),
+        (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
+            Ok(owner) => owner,
+            Err(_) => {
+                let agent = reader.resolve_filter(StatsGrouping::Agent, Some(word))?;
+                CaseOwner::Agent(AgentId::from(agent.unwrap_or_default()))
+            }
+        })]),
+        (_, None, _) => None,
+    };
+    Ok(filter)
+}
+
+pub async fn list(
+    reader: Reader,
+    Query(wanted): Query<CaseQuery>,
+) -> Result<Json<api::CasePage>, ApiError> {
+    let site = reader.site()?;
+    let filter = filter(&reader, &wanted).await?;
+    let after = non_blank(wanted.after).map(|after| {
+        let place = hex::decode(&after).ok();
+        let place = place.filter(|place| place.len() == PLACE_BYTES);
+        place.ok_or_else(|| invalid_body(format!("invalid case list cursor \"{after}\"")))
+    });
+    let search = CaseSearch {
+        lists: filter.lists(reader.case_scope()),
+        is_over: filter.is_over,
+        after: after.transpose()?,
+        most: page_limit(wanted.limit),
+        look_at: limits::CASES_READ,
+    };
+    let page =
+        reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.fits(case)));
+    page.await.map(Json)
+}
+
+pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, ApiError> {
+    let site = reader.site()?;
+    Ok(Json(view::crm::case_kinds(&site)))
+}
+
+pub async fn count(
+    reader: Reader,
+    Query(counted): Query<CaseCountQuery>,
+) -> Result<Json<api::CaseCounts>, ApiError> {
+    let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
+    let by = CountBy::from_name(word);
+    // A client company does not know the agents of others.
+    let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_client_scope());
+    let by = by.ok_or_else(|| {
+        let what = format!("cannot group cases by \"{word}\"");
+        let all = CountBy::ALL.map(CountBy::as_str).join(", ");
+        ApiError::bad_request(what, &format!("use one of {all}"))
+    })?;
+    let zone = reader.zone();
+    let to = parse_time(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
+    let from = parse_time(counted.from.as_deref(), &zone)?;
+    let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
+    let rows = reader
+        .blocking(move |reader| reader.case_counts(by, (from, to)))
+        .await??;
+    Ok(Json(api::CaseCounts {
+        by: by.as_str().to_owned(),
+        from_at: from.rfc3339(),
+        to_at: to.rfc3339(),
+        rows,
+    }))
+}
+
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, ApiError> {
+    reader.case(reader.find(&id)?).await.map(Json)
+}
+
+pub async fn history(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+    Query(past): Query<VersionQuery>,
+) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
+    let of = HistorySubject::Case(case_named(&id)?);
+    records::history(&context, of, format!("case {id}"), past).await
+}
+
+/// All that is needed to understand what somebody writes about a case.
+struct Desk {
+    site: Arc<Site>,
+    zone: TimeZone,
+    now: TimeMs,
+    mask: Mask,
+    /// The agent whose token it is.
+    agent: Option<AgentId>,
+}
+
+impl Desk {
+    fn of(reader: &Reader) -> Result<Self, ApiError> {
+        let site = reader.site()?;
+        let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+        let agent = reader.agent();
+        Ok(Self {
+            site,
+            zone,
+            now: reader.now(),
+            mask: reader.mask.clone(),
+            agent,
+        })
+    }
+
+    /// The time that a text means: a time, the end of a day, or so long from now on.
+    fn time(&self, text: &str) -> Result<TimeMs, String> {
+        let text = text.trim();
+        if let Some(term) = SlaDuration::parse(text) {
+            return Ok(self.now.plus(term.as_ms()));
+        }
+        let is_day = text.parse::<jiff::civil::Date>().is_ok() && text.len() == 10;
+        let whole = if is_day {
+            format!("{text} 23:59")
+        } else {
+            text.to_owned()
+        };
+        strowger_analytics::statistics::parse_time(&whole, &self.zone).ok_or_else(|| {
+            let told: String = text.chars().take(40).collect();
+            format!("invalid time \"{told}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
+        })
+    }
+
+    /// The values of fields in the form in which they are kept. Those that are to be removed are empty.
+    fn fields(
+        &self,
+        kind: &KindName,
+        before: &BTreeMap<String, String>,
+        written: BTreeMap<String, Option<String>>,
+    ) -> Result<BTreeMap<String, String>, String> {
+        let unknown = CaseSpec::default();
+        let spec = self.site.case_kind(kind).unwrap_or(&unknown);
+        let mut texts = BTreeMap::new();
+        for (name, text) in written {
+            let old = before.get(&name);
+            let is_known = spec.fields.iter().any(|field| field.name == name);
+            if !is_known && old.is_none() {
+                let known: Vec<&str> = spec.fields.iter().map(|one| one.name.as_str()).collect();
+                let name: String = name.chars().take(40).collect();
+                let known = match known.as_slice() {
+                    [] => "none".to_owned(),
+                    known => known.join(", "),
+                };
+                return Err(format!(
+                    "case type {kind} has no field {name}; available: {known}"
+                ));
+            }
+            let text = text.unwrap_or_default();
+            let old = old.map_or("", String::as_str);
+            texts.insert(name, self.mask.restore_masked(&text, old));
+        }
+        let names: Vec<String> = texts.keys().cloned().collect();
+        let mut kept = fields::normalise_fields(&self.site, &spec.fields, before, texts)?;
+        for name in names {
+            kept.entry(name).or_default();
+        }
+        Ok(kept)
+    }
+
+    /// A new case as somebody wishes it.
+    fn open(&self, reader: &Reader, wish: api::CaseRequest) -> Result<NewCase, String> {
+        let site = &self.site;
+        let kind = non_blank(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
+        let kind = KindName::from(kind);
+        if site.case_kind(&kind).is_none() {
+            let known = site.case_kinds().into_keys();
+            let known: Vec<&str> = known.map(KindName::as_str).collect();
+            let known = known.join(", ");
+            return Err(format!("unknown case type {kind}; available: {known}"));
+        }
+        let takes_id = self.agent.is_none() && reader.require_level(3, "external IDs").is_ok();
+        let external_id = non_blank(wish.external_id).filter(|_| takes_id);
+        let progress = CaseProgress {
+            state: wish.state.as_deref().map(parse_state).transpose()?,
+            step: wish.step,
+            opened_at: self.optional(wish.opened)?,
+            closed_at: self.optional(wish.closed)?,
+        };
+        let progress = (progress != CaseProgress::default()).then(|| Box::new(progress));
+        if progress.is_some() && external_id.is_none() {
+            return Err(
+                "a new case opens now at its first step, unless it has an external ID".to_owned(),
+            );
+        }
+        let none = BTreeMap::new();
+        let mut fields = self.fields(&kind, &none, wish.fields)?;
+        fields.retain(|_, text| !text.is_empty());
+        let customer = non_blank(wish.customer);
+        let customer = customer.map(|text| reader.resolve_customer(site, &text));
+        let number = non_blank(wish.number).map(|text| phone::parse(&site.numbering, &text));
+        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
+        // A team lead would not see an unowned case.
+        let team = reader
+            .scope
+            .teams()
+            .and_then(|teams| teams.names.first())
+            .filter(|_| {
+                site.case_kind(&kind)
+                    .is_some_and(|spec| spec.owner.is_none())
+            })
+            .cloned()
+            .map(CaseOwner::Team);
+        // Below feature level 3, no type has actions and the field must stay unset.
+        let has_actions = site
+            .case_kind(&kind)
+            .is_some_and(|spec| !spec.actions.is_empty());
+        Ok(NewCase {
+            external_id,
+            progress,
+            skip_actions: has_actions && self.agent.is_none() && wish.skip_actions == Some(true),
+            subject: non_blank(wish.subject).unwrap_or_default(),
+            customer: customer.transpose()?,
+            client: resolve_client(site, wish.client, None)?,
+            number: number.transpose()?,
+            owner: owner.transpose()?.or(team),
+            due: self.optional(wish.due)?,
+            call_back: self.call_back(wish.call_back)?,
+            note: wish.note.unwrap_or_default(),
+            call: call_of(wish.call)?,
+            agent: self.agent.clone(),
+            fields,
+            ..NewCase::new(kind)
+        })
+    }
+
+    fn optional(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
+        non_blank(text).map(|text| self.time(&text)).transpose()
+    }
+
+    /// The time of a promised call, which may be `now`.
+    fn call_back(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
+        match text {
+            // The time has to lie ahead when the change is committed.
+            Some(text) if text.trim() == "now" => Ok(Some(self.now.plus(limits::CALL_BACK_NOW_MS))),
+            text => self.optional(text),
+        }
+    }
+
+    /// Changes of a case as somebody wishes them.
+    fn edit(
+        &self,
+        reader: &Reader,
+        before: &Case,
+        wish: api::CaseRequest,
+    ) -> Result<CaseEdit, String> {
+        let (site, content) = (&self.site, &before.content);
+        let (of_new, id) = ([&wish.kind, &wish.client, &wish.number], before.id);
+        if of_new.into_iter().any(Option::is_some) {
+            return Err("a case's type, client and number cannot be changed".to_owned());
+        }
+        let state = wish.state.as_deref().map(parse_state);
+        let step = wish.step.map(|title| match title.trim() {
+            "" => CaseStepTarget::Next,
+            title => CaseStepTarget::Named(title.to_owned()),
+        });
+        let customer = non_blank(wish.customer);
+        let customer = customer.map(|text| reader.resolve_customer(site, &text));
+        let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
+        let call_back = match wish.call_back {
+            // It is made, or not promised any more.
+            Some(text) if text.trim().is_empty() => Some(TimeMs(0)),
+            text => self.call_back(text)?,
+        };
+        let subject = wish.subject;
+        Ok(CaseEdit {
+            case: id,
+            expected: wish.version,
+            state: state.transpose()?,
+            step,
+            owner: owner.transpose()?,
+            subject: subject.map(|text| self.mask.restore_masked(text.trim(), &content.subject)),
+            fields: self.fields(&content.kind, &content.fields, wish.fields)?,
+            customer: customer.transpose()?,
+            due: self.optional(wish.due)?,
+            call_back,
+            note: wish.note.unwrap_or_default(),
+            call: call_of(wish.call)?,
+        })
+    }
+}
+
+fn parse_state(word: &str) -> Result<CaseState, &'static str> {
+    CaseState::from_name(&word.trim().to_lowercase())
+        .ok_or("invalid case state: use open, waiting or closed")
+}
+
+fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
+    let call = non_blank(text).map(|text| text.parse::<CallId>());
+    call.transpose().map_err(|error| error.to_string())
+}
+
+/// Refuses somebody who would name a customer or a call that the own token does not show: the case would tell more of
+/// them.
+fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
+    let call = call_of(wish.call.clone()).map_err(invalid_body)?;
+    if let Some(call) = call {
+        reader.permit_call_write(call)?;
+    }
+    if let Some(client) = non_blank(wish.client.clone()) {
+        reader.permit_client(&client.into(), call)?;
+    }
+    let Some(customer) = non_blank(wish.customer.clone()) else {
+        return Ok(());
+    };
+    if reader.can_refer_to(&customer) {
+        return Ok(());
+    }
+    let customer: String = customer.chars().take(40).collect();
+    Err(reader.forbid(&format!("has no access to customer {customer}")))
+}
+
+/// The change that a wish means. `before` is the case that it changes, if it opens none.
+pub(crate) async fn build_change(
+    reader: &Reader,
+    mut wish: api::CaseRequest,
+    before: Option<Case>,
+) -> Result<CaseChange, ApiError> {
+    permit(reader, &wish)?;
+    let note = wish.note.take().map(|note| notes::sanitise(&note));
+    wish.note = note.transpose()?;
+    let desk = Desk::of(reader)?;
+    let owner = wish
+        .owner
+        .as_ref()
+        .and_then(|text| owner_named(&desk.site, text.trim()).ok());
+    let current = before.as_ref().and_then(|case| case.content.owner.as_ref());
+    if let Some(owner) = owner.filter(|owner| Some(owner) != current) {
+        reader.permit_owner(&owner)?;
+    }
+    let change = reader.blocking(move |reader| match &before {
+        Some(before) => desk.edit(reader, before, wish).map(CaseChange::Edit),
+        None => desk.open(reader, wish).map(CaseChange::Open),
+    });
+    change.await?.map_err(invalid_body)
+}
+
+/// How many notes a case has once a wish is written.
+fn notes_with(before: Option<&Case>, wish: &api::CaseRequest) -> usize {
+    let is_written = wish
+        .note
+        .as_ref()
+        .is_some_and(|note| !note.trim().is_empty());
+    before.map_or(0, |before| before.notes.len()) + usize::from(is_written)
+}
+
+pub async fn create(
+    reader: Reader,
+    Body(mut wish): Body<api::CaseRequest>,
+) -> Result<Json<api::Case>, ApiError> {
+    if wish.client.is_none() && wish.call.is_none() {
+        // A case from a conversation belongs to its client, like one from a call.
+        let mut held = reader.inbox_customers();
+        held.retain(|(customer, _)| wish.customer.as_deref() == Some(customer.as_str()));
+        held.dedup();
+        if let [(_, Some(client))] = held.as_slice() {
+            wish.client = Some(client.to_string());
+        }
+    }
+    reader.count_change()?;
+    let (command, notes) = (wish.command.clone(), notes_with(None, &wish));
+    let change = build_change(&reader, wish, None).await?;
+    reader.write_case(command, change, notes).await.map(Json)
+}
+
+pub async fn patch(
+    reader: Reader,
+    Path(id): Path<String>,
+    Body(wish): Body<api::CaseRequest>,
+) -> Result<Json<api::Case>, ApiError> {
+    reader.count_change()?;
+    let before = reader.find(&id)?;
+    let (command, notes) = (wish.command.clone(), notes_with(Some(&before), &wish));
+    let change = build_change(&reader, wish, Some(before)).await?;
+    reader.write_case(command, change, notes).await.map(Json)
+}
+
+pub async fn remove(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let case = case_named(&id)?;
+    reader.propose(None, CrmChange::DeleteCase { case }).await?;
+    Ok(Json(serde_json::json!({ "id": id })))
+}
+
+/// The change of a case that somebody wants to write with the end of a talk.
+pub(crate) async fn wrap_up_change(
+    reader: &Reader,
+    wish: api::CaseRequest,
+) -> Result<CaseChange, ApiError> {
+    let before = match non_blank(wish.case.clone()) {
+        Some(id) => Some(reader.find(&id)?),
+        None => None,
+    };
+    build_change(reader, wish, before).await
+}

@@ -1,0 +1,359 @@
+//! Customers: cards are read from rows, changes and imports are proposed as commands.
+//!
+//! Numbers and the values of fields are normalised here, before they are proposed.
+
+use std::collections::BTreeSet;
+
+use axum::Json;
+use axum::extract::{Path, Query};
+use strowger_api as api;
+use strowger_api::ops::PageQuery;
+use strowger_formats::table::crm::forbids_calls;
+use strowger_model::command::{CrmChange, Reply};
+use strowger_model::crm::customer::read_customer;
+use strowger_model::crm::from_file::FileColumns;
+use strowger_model::crm::merge::read_merged;
+use strowger_model::crm::{Customer, ImportRow, Profile, RejectedRow, keys};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::CustomerId;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_platform::fault::code;
+use strowger_platform::masking::Mask;
+use strowger_service::commit::{outcome_unknown, wait_stored};
+use strowger_service::crm::customers::{
+    CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose,
+    read_blocking, tenant_and_site,
+};
+use strowger_service::error::{ApiError, Body};
+use strowger_service::outbound::do_not_call;
+use strowger_service::reader::{Reader, Unscoped};
+use strowger_service::security::principal::Principal;
+use strowger_service::{NodeContext, view};
+
+use super::batch_import::{self, BatchPosition, Row, Upload};
+use super::merge;
+use crate::limits;
+
+pub async fn card(
+    reader: Reader,
+    Path(id): Path<String>,
+    Query(page): Query<PageQuery>,
+) -> Result<Json<api::CustomerCard>, ApiError> {
+    let limit = page_limit(page.limit);
+    let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
+        None => None,
+        Some(cursor) => Some(
+            hex::decode(cursor)
+                .ok()
+                .filter(|place| place.len() == 16)
+                .ok_or_else(|| invalid_body(format!("invalid timeline cursor \"{cursor}\"")))?,
+        ),
+    };
+    let missing = ApiError::not_found(format!("customer {id}"));
+    let card = reader.blocking(move |reader| reader.customer_card(&id, after, limit));
+    card.await?.map(Json).ok_or(missing)
+}
+
+/// A profile as it was meant by somebody who does not see all of the one before: what comes back as it was
+/// shown stays.
+fn restored(mask: &Mask, old: &Profile, mut written: CustomerInput) -> CustomerInput {
+    written.name = mask.restore_masked(&written.name, &old.name);
+    for (name, text) in &mut written.fields {
+        let before = old.fields.get(name).map_or("", String::as_str);
+        *text = mask.restore_masked(text, before);
+    }
+    let numbers = old.numbers.iter().map(ToString::to_string);
+    put_back(mask, numbers.collect(), &mut written.numbers);
+    // An order number looks like a telephone number.
+    put_back(mask, old.tags.iter().cloned().collect(), &mut written.tags);
+    written
+}
+
+/// Puts texts back into a list where they came back as they were shown.
+fn put_back(mask: &Mask, mut before: Vec<String>, written: &mut [String]) {
+    for text in written {
+        let is_meant = |one: &String| mask.redact_text(one) == text.as_str();
+        if let Some(place) = before.iter().position(is_meant) {
+            *text = before.remove(place);
+        }
+    }
+}
+
+/// Writes a profile and returns the customer as stored.
+async fn write(
+    context: &NodeContext,
+    id: Option<String>,
+    profile: Profile,
+    expected: Option<u64>,
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, _) = tenant_and_site(context)?;
+    let flagged = (tenant.clone(), profile.clone());
+    let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
+    let unlisted = read_blocking(context, move |rows| {
+        do_not_call::unlisted_numbers(rows, &flagged.0, &flagged.1)
+    });
+    for change in do_not_call::global_list_changes(&unlisted.await?, do_not_call::FLAGGED) {
+        propose(context, None, change).await?;
+    }
+    let Reply::Customer { id, version } = reply else {
+        return Err(ApiError::new(
+            code::OUTCOME_UNKNOWN,
+            "unexpected reply from the cluster",
+            "check the current state",
+        ));
+    };
+    let found = wait_stored(context, move |rows| {
+        let found = read_customer(rows, &tenant, &id);
+        found.filter(|found| found.version >= version)
+    });
+    let found = found.await?;
+    let found = found.ok_or_else(outcome_unknown)?;
+    let mask = Principal::current()?.mask;
+    Ok(Json(mask.redact_customer(view::crm::customer(&found))))
+}
+
+fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, CustomerInput) {
+    let written = CustomerInput {
+        name: body.name,
+        tier: body.tier,
+        tags: body.tags,
+        fields: body.fields,
+        numbers: body.numbers,
+        owner: body.owner,
+        client: body.client,
+    };
+    (body.command, body.version, written)
+}
+
+pub async fn create(
+    Unscoped(context): Unscoped,
+    Body(body): Body<api::CustomerProfile>,
+) -> Result<Json<api::Customer>, ApiError> {
+    let site = context.site()?;
+    let (command, _, written) = written(body);
+    let profile =
+        normalise_profile(&site, CustomerId::from(""), written, None).map_err(invalid_body)?;
+    write(&context, command, profile, Some(0)).await
+}
+
+pub async fn put(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+    Body(body): Body<api::CustomerProfile>,
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
+    let (command, version, mut written) = written(body);
+    let (id, mask) = (CustomerId::from(id), Principal::current()?.mask);
+    let customer = id.clone();
+    let old = read_blocking(&context, move |rows| {
+        read_customer(rows, &tenant, &customer)
+    })
+    .await?;
+    let old = old.map(|old| old.profile);
+    if let Some(old) = old.as_ref().filter(|_| !mask.shows_numbers()) {
+        written = restored(&mask, old, written);
+    }
+    let profile = normalise_profile(&site, id, written, old.as_ref()).map_err(invalid_body)?;
+    write(&context, command, profile, version).await
+}
+
+pub async fn patch(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+    Body(body): Body<api::CustomerPatch>,
+) -> Result<Json<api::Customer>, ApiError> {
+    let (tenant, site) = tenant_and_site(&context)?;
+    let customer = CustomerId::from(id.as_str());
+    let found = read_blocking(&context, move |rows| {
+        read_customer(rows, &tenant, &customer)
+    })
+    .await?;
+    let Some(found) = found else {
+        return Err(merge::customer_not_found(&context, &id).await);
+    };
+    let old = found.profile;
+    let mut fields = old.fields.clone();
+    for (name, text) in body.fields {
+        match text {
+            Some(text) => drop(fields.insert(name, text)),
+            None => drop(fields.remove(&name)),
+        }
+    }
+    let numbers = || old.numbers.iter().map(ToString::to_string).collect();
+    let written = CustomerInput {
+        name: body.name.unwrap_or_else(|| old.name.clone()),
+        tier: body.tier.or_else(|| old.tier.clone()),
+        tags: body
+            .tags
+            .unwrap_or_else(|| old.tags.iter().cloned().collect()),
+        fields,
+        numbers: body.numbers.unwrap_or_else(numbers),
+        owner: body
+            .owner
+            .or_else(|| old.owner.as_ref().map(ToString::to_string)),
+        client: body
+            .client
+            .or_else(|| old.client.as_ref().map(ToString::to_string)),
+    };
+    let written = restored(&Principal::current()?.mask, &old, written);
+    let profile =
+        normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
+    // Without a version, a change made since this read would be overwritten unnoticed.
+    let expected = Some(body.version.unwrap_or(found.version));
+    write(&context, body.command, profile, expected).await
+}
+
+pub async fn remove(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let customer = CustomerId::from(id.as_str());
+    super::gdpr::delete_conversations(&context, customer.clone()).await?;
+    loop {
+        let customer = customer.clone();
+        if propose(&context, None, CrmChange::Delete { customer }).await? != Reply::More {
+            return Ok(Json(serde_json::json!({ "id": id })));
+        }
+    }
+}
+
+pub async fn import(
+    Unscoped(context): Unscoped,
+    Body(upload): Body<api::CustomerUpload>,
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    batch_import::import_batch(&context, prepare(&context, upload)?).await
+}
+
+/// Prepares a batch of customers.
+pub(crate) fn prepare(
+    context: &NodeContext,
+    upload: api::CustomerUpload,
+) -> Result<Upload, ApiError> {
+    let (tenant, site) = tenant_and_site(context)?;
+    let (rows, mask) = (upload.rows, Principal::current()?.mask);
+    let columns: BTreeSet<String> = upload.columns.into_iter().collect();
+    let overwrites = upload.overwrite;
+    let portion = BatchPosition {
+        import: upload.import,
+        offset: upload.offset,
+        restart: upload.restart,
+        last: upload.last,
+        rows: rows.len(),
+        rejects: upload.rejects,
+        columns: columns.clone(),
+        overwrites,
+    };
+    let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
+        let file = FileColumns {
+            names: &columns,
+            overwrites,
+        };
+        let all_merged = keys::customers(&site.tenant);
+        let has_merged = !stored.scan(Table::Merged, &all_merged, None, 1).is_empty();
+        // A later row with the same id counts, also if it says what is stored now.
+        let mut changed: BTreeSet<CustomerId> = BTreeSet::new();
+        let mut profile_of = |row| -> Result<Row, String> {
+            let (id, mut written) = input_from_line(row)?;
+            let is_needed = !mask.shows_numbers() || !file.names.is_empty();
+            let known = is_needed.then(|| read_customer(stored, &site.tenant, &id));
+            let known = known.flatten();
+            // Texts that the sender does not see stay as they are.
+            if let Some(old) = known.as_ref().filter(|_| !mask.shows_numbers()) {
+                written = restored(&mask, &old.profile, written);
+            }
+            let row = normalise_profile(&site, id, written, None)?;
+            if has_merged && let Some(merged) = read_merged(stored, &site.tenant, &row.id) {
+                return Ok(Row::Merged(row, merged.into));
+            }
+            let is_same = !file.names.is_empty() && says_nothing(file, known.as_ref(), &row)?;
+            if is_same && !forbids_calls(&row.fields) && !changed.contains(&row.id) {
+                return Ok(Row::Same(None));
+            }
+            changed.insert(row.id.clone());
+            Ok(Row::Customer(row))
+        };
+        let rows = rows.into_iter().map(|row| (row.line, profile_of(row)));
+        rows.collect()
+    };
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
+}
+
+/// True if a row of a file says nothing new about a customer.
+///
+/// # Errors
+/// It would make a customer of whom nothing is known, or too much of one.
+fn says_nothing(
+    file: FileColumns<'_>,
+    known: Option<&Customer>,
+    row: &Profile,
+) -> Result<bool, String> {
+    if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
+        let what = "a new customer needs a name or a number; assign columns with --map";
+        return Err(what.to_owned());
+    }
+    let (whole, hashes) = file.merge_customer(known, row.clone());
+    whole.check()?;
+    Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
+}
+
+pub async fn imports(
+    Unscoped(context): Unscoped,
+) -> Result<Json<Vec<api::CustomerImport>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
+    let found = read_blocking(&context, move |rows| {
+        let prefix = keys::imports(&tenant);
+        let page = rows.scan(Table::CustomerImport, &prefix, None, limits::PAGE_MAX);
+        let rows = page.iter().filter_map(|(_, row)| decode_row(row));
+        rows.map(|row: ImportRow| view::crm::import(&row)).collect()
+    });
+    Ok(Json(found.await?))
+}
+
+pub async fn progress(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+) -> Result<Json<api::CustomerImport>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
+    let key = keys::import(&tenant, &id);
+    let found = read_blocking(&context, move |rows| {
+        decode_row::<ImportRow>(&rows.get(Table::CustomerImport, &key)?)
+    });
+    let found = found.await?;
+    found
+        .map(|row| Json(view::crm::import(&row)))
+        .ok_or_else(|| ApiError::not_found(format!("import {id}")))
+}
+
+pub async fn rejects(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+    Query(page): Query<PageQuery>,
+) -> Result<Json<Vec<api::CustomerReject>>, ApiError> {
+    let (tenant, _) = tenant_and_site(&context)?;
+    let limit = page_limit(page.limit);
+    let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
+        None => None,
+        Some(line) => {
+            let line = line
+                .parse()
+                .map_err(|_| invalid_body(format!("invalid line number \"{line}\"")))?;
+            Some(keys::reject(&tenant, &id, line))
+        }
+    };
+    let found = read_blocking(&context, move |rows| {
+        let prefix = keys::rejects(&tenant, &id);
+        let page = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), limit);
+        let lines = page.iter().filter_map(|(_, row)| decode_row(row));
+        lines
+            .map(|RejectedRow { line, reason }| api::CustomerReject {
+                line,
+                reason: strowger_api::reword(&reason),
+            })
+            .collect()
+    });
+    Ok(Json(found.await?))
+}

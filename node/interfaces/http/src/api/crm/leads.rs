@@ -1,0 +1,178 @@
+//! Leads that agents write down in talks, and the products to choose for them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::Query;
+use jiff::tz::TimeZone;
+use strowger_api as api;
+use strowger_api::ops::ProductQuery;
+use strowger_model::command::CrmChange;
+use strowger_model::crm::case::CaseOwner;
+use strowger_model::crm::lead::{self, ASKED, LeadInput, NEXT, OWNER};
+use strowger_model::ids::{CallId, RecordId, TenantId};
+use strowger_model::limits::DAY_MS;
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_platform::masking::Mask;
+use strowger_service::crm::customers::invalid_body;
+use strowger_service::crm::fields;
+use strowger_service::error::ApiError;
+use strowger_service::reader::Reader;
+use strowger_service::security::principal::set_audit_target;
+
+use crate::api::call::dial;
+use crate::api::commands::parse_call_id;
+use crate::api::desktop::session::own_agent;
+use crate::limits;
+
+/// A text with at most so many days means in how many days, and not a year.
+const DAYS_MOST: u64 = 999;
+
+pub async fn products(
+    reader: Reader,
+    Query(wanted): Query<ProductQuery>,
+) -> Result<Json<Vec<api::DeskProduct>>, ApiError> {
+    let (talk, site) = (
+        reader.writable_call(parse_call_id(wanted.call)?)?,
+        reader.site()?,
+    );
+    let words = wanted.q.unwrap_or_default();
+    let most = wanted.limit.unwrap_or(limits::PRODUCTS_FOUND_MAX);
+    let most = most.min(limits::PRODUCTS_FOUND_MAX);
+    let found = reader.blocking(move |reader| reader.products(&site, &talk, &words, most));
+    found.await.map(Json)
+}
+
+/// The day that somebody means by a day, or by in how many days it is.
+fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
+    let days = text.trim().parse::<u64>().ok();
+    let days = days.filter(|days| *days <= DAYS_MOST);
+    days.map_or_else(
+        || text.to_owned(),
+        |days| {
+            strowger_analytics::statistics::format_time(now.plus(days * DAY_MS), zone, "%Y-%m-%d")
+        },
+    )
+}
+
+/// The texts in the forms in which they are kept. An empty one is to be removed.
+fn kept(
+    site: &Site,
+    mask: &Mask,
+    before: &BTreeMap<String, String>,
+    mut written: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, String> {
+    for (name, text) in &mut written {
+        let before = before.get(name).map_or("", String::as_str);
+        *text = mask.restore_masked(text, before);
+    }
+    let names: Vec<String> = written.keys().cloned().collect();
+    let spec = site.kind(&lead::kind());
+    let spec = spec.map_or(&[][..], |spec| spec.fields.as_slice());
+    let mut kept = fields::normalise_fields(site, spec, before, written)?;
+    for name in names {
+        kept.entry(name).or_default();
+    }
+    Ok(kept)
+}
+
+/// Writes down what somebody has learned in a talk: texts for the fields in [`ASKED`], in that order, and the owner.
+pub(crate) async fn save_lead(
+    reader: &Reader,
+    id: String,
+    call: CallId,
+    texts: [Option<String>; 5],
+) -> Result<(), ApiError> {
+    let (talk, site) = (reader.writable_call(call)?, reader.site()?);
+    let (now, zone) = (reader.now(), reader.zone());
+    let names = ASKED.into_iter().chain([OWNER]);
+    let written = names.zip(texts).filter_map(|(name, text)| {
+        let text = text?;
+        let text = match name {
+            NEXT => day(&text, (now, &zone)),
+            _ => text,
+        };
+        Some((name.to_owned(), text))
+    });
+    let written: BTreeMap<String, String> = written.collect();
+    let (own, same) = (Arc::clone(&site), talk.clone());
+    let kept = reader.blocking(move |reader| {
+        kept(
+            &own,
+            &reader.mask,
+            &reader.lead_fields(&own, &same),
+            written,
+        )
+    });
+    let fields = kept.await?.map_err(invalid_body)?;
+    if let Some(owner) = fields.get(OWNER) {
+        reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
+    }
+    let lead = LeadInput {
+        call,
+        agent: own_agent(),
+        fields: fields.clone(),
+    };
+    reader
+        .propose(Some(id), CrmChange::Lead(Box::new(lead)))
+        .await?;
+    // An older lead keeps its texts, and only leaves the list.
+    let is_left_out = ASKED
+        .iter()
+        .all(|name| fields.get(*name).is_some_and(String::is_empty));
+    // The next look at the desk of this node is to have it.
+    let is_there = move |reader: &Reader| {
+        let now = reader.lead_fields(&site, &talk);
+        let has = |(name, text): (&String, &String)| {
+            now.get(name).map_or("", String::as_str) == text.as_str()
+        };
+        let is_done = fields.iter().all(has) || is_left_out && !now.contains_key(NEXT);
+        is_done.then_some(())
+    };
+    reader.wait_stored(is_there).await.map(drop)
+}
+
+/// Calls the customer of a lead that is on the agent's list, from the phone of the agent.
+pub(crate) async fn call_lead(
+    reader: &Reader,
+    (id, tenant): (String, TenantId),
+    lead: String,
+) -> Result<Option<CallId>, ApiError> {
+    set_audit_target(&lead);
+    let agent = own_agent().ok_or_else(|| {
+        let what = "only an agent can place this call";
+        ApiError::bad_request(what, "use the agent's token")
+    })?;
+    let station = reader
+        .agent_row(agent.as_str())
+        .and_then(|row| row.extension);
+    let station = station
+        .ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
+    let station = station.to_string();
+    // An agent's token begins no calls at the phone of somebody else.
+    let place = [("extension", station.as_str())].into_iter();
+    reader.permit_resources(place)?;
+    let wanted = RecordId::from(lead.as_str());
+    let number = reader.blocking(move |reader| reader.lead_number(&wanted));
+    let number = number.await?.ok_or_else(|| {
+        let what = format!("lead {lead} is not on your list, or its customer has no number");
+        ApiError::bad_request(what, "see `leads` in /v1/desk")
+    })?;
+    let begun = dial::dial(
+        reader,
+        (id, tenant),
+        api::NewCall {
+            from: station,
+            to: number.to_string(),
+            auto_answer: true,
+            data: BTreeMap::new(),
+            caller_id: None,
+            customer_first: false,
+            timeout_ms: None,
+        },
+    )
+    .await?;
+    Ok(begun.0.call.and_then(|call| call.parse().ok()))
+}

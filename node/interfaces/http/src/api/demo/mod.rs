@@ -1,0 +1,106 @@
+//! Loads the synthetic history of `strowgerd demo`.
+
+use std::collections::BTreeSet;
+
+use axum::Json;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strowger_audio::recording::store::Store;
+use strowger_model::command::Command;
+use strowger_model::demo::{SyntheticCall, SyntheticDay};
+use strowger_model::ids::RecordingId;
+use strowger_model::recording::AudioReplica;
+use strowger_service::NodeContext;
+use strowger_service::commit::{internal_error, wait_applied, wait_stored};
+use strowger_service::error::{ApiError, Body};
+use strowger_service::reader::Unscoped;
+
+routes! {
+    demo_history => load as unchecked,
+}
+
+/// The rows of one commit, which call control waits for.
+const ROWS_MAX: usize = 2_000;
+/// Recordings of one request, each of which stores the audio.
+const RECORDINGS_MAX: usize = 8;
+
+/// The declared body, with the state machine's type for `day`.
+#[derive(Debug, Deserialize)]
+pub struct DemoHistory {
+    day: SyntheticDay,
+    audio: String,
+}
+
+pub async fn load(
+    Unscoped(context): Unscoped,
+    Body(DemoHistory { day, audio }): Body<DemoHistory>,
+) -> Result<Json<Value>, ApiError> {
+    let site = context.level_2_site("synthetic history")?;
+    let recordings: Vec<RecordingId> = day
+        .calls
+        .iter()
+        .filter_map(SyntheticCall::recording_id)
+        .collect();
+    let (calls, is_last) = (day.calls.len(), day.is_last);
+    let fits = calls
+        + day.staffing.len()
+        + day.cases.len()
+        + day.leads.len()
+        + day.states.len()
+        + day.tallies.len()
+        <= ROWS_MAX
+        && recordings.len() <= RECORDINGS_MAX;
+    let audio = STANDARD
+        .decode(audio)
+        .ok()
+        .filter(|_| fits)
+        .ok_or_else(|| {
+            ApiError::bad_request(
+                "invalid or oversized history",
+                &format!(
+                    "send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"
+                ),
+            )
+        })?;
+    // A check of the empty history must not be committed after the last day.
+    wait_applied(&context, |state| {
+        !is_last || state.targets.len() == site.targets.len()
+    })
+    .await;
+    context
+        .commit(&Command::SyntheticDay(Box::new(day)))
+        .await?;
+    for id in recordings {
+        store_audio(&context, id, audio.clone()).await?;
+    }
+    Ok(Json(json!({ "calls": calls })))
+}
+
+async fn store_audio(
+    context: &NodeContext,
+    id: RecordingId,
+    audio: Vec<u8>,
+) -> Result<(), ApiError> {
+    let (catalog, reader) = (context.recordings(), context.recordings());
+    wait_stored(context, move |rows| {
+        strowger_audio::recording::catalog::row_exists(rows, id).then_some(())
+    })
+    .await?;
+    catalog.propose_keys(BTreeSet::from([id])).await;
+    let key = wait_stored(context, move |_| reader.key(id)).await?;
+    let (key, data) = key
+        .zip(context.gauges.data_dir())
+        .ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
+    let samples =
+        strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
+    let copy = AudioReplica {
+        recording: id,
+        samples: Some(samples.map_err(|error| internal_error(&error))?),
+    };
+    catalog
+        .commit_replicas(context.cluster.node(), vec![copy])
+        .await;
+    Ok(())
+}

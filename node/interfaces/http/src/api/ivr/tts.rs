@@ -1,0 +1,98 @@
+//! Texts as callers hear them: as a file, or at a phone.
+
+use axum::Json;
+use axum::extract::Query;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use strowger_api as api;
+use strowger_api::ops::TtsQuery;
+use strowger_audio::speech::tts::of_site::SiteSynthesizer;
+use strowger_audio::speech::tts::{Utterance, is_valid_voice_name};
+use strowger_model::command::Dial;
+use strowger_model::ids::Extension;
+use strowger_model::ivr::text::{SpokenPart, SpokenText};
+use strowger_model::ivr::value::ValueKind;
+use strowger_service::NodeContext;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::reader::Reader;
+
+use crate::api::call::dial::originate_playback;
+use crate::limits;
+
+/// A voice for the texts of a site that is to be applied.
+pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
+    let (voices, store) = (context.gauges.tts(), context.blobs.store());
+    SiteSynthesizer::new(voices, &context.state.read(), store)
+}
+
+/// A text in the voice that was asked for, or in that of the site.
+pub(crate) fn utterance(
+    reader: &Reader,
+    text: &str,
+    voice: Option<String>,
+) -> Result<Utterance, ApiError> {
+    let letters = text.chars().count();
+    if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
+        let next = format!(
+            "enter a text of at most {} characters",
+            limits::TEXT_LETTERS_MAX
+        );
+        return Err(ApiError::bad_request(
+            "the text is empty or too long",
+            &next,
+        ));
+    }
+    let value = text
+        .split_once('{')
+        .and_then(|(_, rest)| rest.split_once('}'));
+    if let Some((name, _)) = value {
+        let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
+        let next = "replace it with a sample value, such as twelve dollars";
+        return Err(ApiError::bad_request(what, next));
+    }
+    if voice
+        .as_deref()
+        .is_some_and(|voice| !is_valid_voice_name(voice))
+    {
+        let what = "invalid TTS voice name";
+        return Err(ApiError::bad_request(what, "use a name such as en-gb"));
+    }
+    let voice = voice.or_else(|| reader.site().ok()?.voice.clone());
+    Ok(Utterance::new(voice.as_deref(), text))
+}
+
+pub async fn preview_audio(
+    reader: Reader,
+    Query(asked): Query<TtsQuery>,
+) -> Result<Response, ApiError> {
+    let utterance = utterance(&reader, &asked.text, asked.voice)?;
+    let voices = reader.tts();
+    let spoken = voices.synthesize(&utterance, limits::TEXT_SPOKEN).await;
+    let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
+    Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
+}
+
+pub async fn play(
+    reader: Reader,
+    Body(wish): Body<api::TtsPreviewRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let tenant = reader.site()?.tenant.clone();
+    let utterance = utterance(&reader, &wish.text, wish.voice)?;
+    // The node that calls the phone may be another one, and gets the sound as well.
+    let voices = reader.tts();
+    let spoken = voices
+        .synthesize_and_share(&utterance, limits::TEXT_SPOKEN)
+        .await;
+    spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
+    let text = SpokenText {
+        voice: Some(utterance.voice),
+        language: None,
+        own_words: None,
+        parts: vec![SpokenPart::Value(ValueKind::Text, utterance.text)],
+    };
+    let wish = Dial {
+        says: Some(text),
+        ..Dial::new(Extension::from(wish.at), "say".to_owned())
+    };
+    originate_playback(&reader, tenant, wish).await
+}

@@ -1,0 +1,404 @@
+//! The pages for agents and for wallboards. Their files are part of this program and need no token,
+//! because they hold no data: a page asks for that with the token of the person who logs in at it.
+//!
+//! When its node dies, a page goes on with another one. So its security policy names the addresses of
+//! all nodes, and [`cors`] lets the pages of one node ask another.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::IpAddr;
+use std::sync::LazyLock;
+
+use axum::Json;
+use axum::extract::{Path, Request};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use strowger_service::NodeContext;
+use strowger_service::error::ApiError;
+use strowger_service::reader::Bypass;
+
+/// A file of the pages.
+pub(super) struct StaticAsset {
+    /// Its path below `/page/`.
+    pub name: &'static str,
+    /// Its text.
+    pub text: &'static str,
+}
+
+macro_rules! files {
+    ($($name:literal)*) => {
+        &[$(StaticAsset { name: $name, text: include_str!(concat!("../../../../web/", $name)) }),*]
+    };
+}
+
+/// The pages' own files.
+pub(super) static FILES: &[StaticAsset] = files![
+    "agent.html"
+    "agent.js"
+    "desk/actions.js"
+    "desk/agent-history.js"
+    "desk/appointment.js"
+    "desk/attachments.js"
+    "desk/audio.js"
+    "desk/autosave.js"
+    "desk/case-draft.js"
+    "desk/cases.js"
+    "desk/click-to-dial.js"
+    "desk/compose.js"
+    "desk/conversations.js"
+    "desk/customers.js"
+    "desk/dialog.js"
+    "desk/directory.js"
+    "desk/editor.js"
+    "desk/faq.js"
+    "desk/header.js"
+    "desk/history.js"
+    "desk/inbox.js"
+    "desk/key-field.js"
+    "desk/keyboard.js"
+    "desk/layout.js"
+    "desk/leads.js"
+    "desk/message-log.js"
+    "desk/message.js"
+    "desk/notifications.js"
+    "desk/overview.js"
+    "desk/phone-lock.js"
+    "desk/phone-panel.js"
+    "desk/presence.js"
+    "desk/recipients.js"
+    "desk/recovery.js"
+    "desk/required-fields.js"
+    "desk/saved-call.js"
+    "desk/screen-pop.js"
+    "desk/script.js"
+    "desk/search.js"
+    "desk/session.js"
+    "desk/settings.js"
+    "desk/shortcuts.js"
+    "desk/sip-socket.js"
+    "desk/softphone.js"
+    "desk/stage.js"
+    "desk/store.js"
+    "desk/thread-actions.js"
+    "desk/thread-details.js"
+    "desk/thread-list.js"
+    "desk/thread-panel.js"
+    "desk/thread.js"
+    "desk/timeline.js"
+    "desk/tools.js"
+    "desk/transcript.js"
+    "desk/ui.js"
+    "desk/viewer.js"
+    "desk/voicemail.js"
+    "desk/wrap-up.js"
+    "embed.html"
+    "embed.css"
+    "embed/bridge.js"
+    "embed/frame.js"
+    "embed/popup.html"
+    "embed/popup.js"
+    "embed/storage.js"
+    "login.js"
+    "link.js"
+    "retry.js"
+    "dom.js"
+    "say.js"
+    "en.js"
+    "zh.js"
+    "page.css"
+    "agent.css"
+    "inbox.css"
+    "portal.html"
+    "portal.css"
+    "portal.js"
+    "portal/calls.js"
+    "portal/forwarding.js"
+    "review.html"
+    "review.css"
+    "review.js"
+    "review/comments.js"
+    "review/detail.js"
+    "review/list.js"
+    "review/player.js"
+    "review/scorecard.js"
+    "review/store.js"
+    "review/transcript.js"
+    "wall.html"
+    "wall.js"
+    "wall.css"
+];
+
+macro_rules! bundles {
+    ($($name:literal => $file:literal)*) => {
+        &[$(StaticAsset { name: $name, text: include_str!(concat!(env!("OUT_DIR"), "/", $file)) }),*]
+    };
+}
+
+/// The npm libraries, as `build.rs` bundles them.
+static LIBRARIES: &[StaticAsset] = bundles![
+    "jssip.js" => "jssip.js"
+    "vendor/htm.js" => "htm.js"
+    "vendor/lucide.js" => "lucide.js"
+    "vendor/preact.js" => "preact.js"
+];
+
+/// A path prefix below `/page/` that changes with the files, so that browsers may cache them. Pages with a softphone
+/// use it: over a slow link, revalidating each module would make a reload outlast the call's RTP timeout.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let mut hasher = DefaultHasher::new();
+    for file in FILES.iter().chain(LIBRARIES) {
+        file.text.hash(&mut hasher);
+    }
+    format!("v-{:x}/", hasher.finish())
+});
+
+impl StaticAsset {
+    fn kind(&self) -> &'static str {
+        match self.name.rsplit('.').next() {
+            Some("html") => "text/html; charset=utf-8",
+            Some("css") => "text/css; charset=utf-8",
+            _ => "text/javascript; charset=utf-8",
+        }
+    }
+}
+
+/// The page of an agent.
+pub async fn agent_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "agent.html")
+}
+
+/// The user portal.
+pub async fn portal_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "portal.html")
+}
+
+/// The wallboard.
+pub async fn wallboard_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "wall.html")
+}
+
+/// The quality review page.
+pub async fn review_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
+    answer(&context, &headers, "review.html")
+}
+
+/// A file that the pages use.
+pub async fn serve_asset(
+    Bypass(context): Bypass,
+    headers: HeaderMap,
+    Path(name): Path<String>,
+) -> Response {
+    answer(&context, &headers, &name)
+}
+
+pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {
+    let caching = match name.starts_with(VERSION.as_str()) {
+        true => "max-age=31536000, immutable",
+        false => "no-cache",
+    };
+    // During an upgrade, a page may ask for another build's version.
+    let versioned = name
+        .strip_prefix("v-")
+        .and_then(|rest| rest.split_once('/'));
+    let name = versioned.map_or(name, |(_, name)| name);
+    let mut files = FILES.iter().chain(LIBRARIES);
+    let Some(file) = files.find(|file| file.name == name) else {
+        return ApiError::not_found(format!("file {name}")).into_response();
+    };
+    let policy = content_security_policy(
+        &node_addresses(context),
+        request_port(asked),
+        &context.websocket_urls(),
+    );
+    let opener = HeaderName::from_static("cross-origin-opener-policy");
+    let headers = [
+        (header::CONTENT_TYPE, file.kind()),
+        (header::CACHE_CONTROL, caching),
+        (header::CONTENT_SECURITY_POLICY, policy.as_str()),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "no-referrer"),
+        // Pages that open this one get no hold of it.
+        (opener, "same-origin-allow-popups"),
+    ];
+    if matches!(name, "agent.html" | "embed.html" | "portal.html") {
+        let page = file.text.replace("/page/", &format!("/page/{}", *VERSION));
+        return (headers, page).into_response();
+    }
+    (headers, file.text).into_response()
+}
+
+/// The port by which a browser has reached this node. The other nodes serve the same one.
+pub(super) fn request_port(asked: &HeaderMap) -> Option<u16> {
+    let host = asked.get(header::HOST)?.to_str().ok()?;
+    host.parse::<Authority>().ok()?.port_u16()
+}
+
+/// Says what a page may do: run and show the files of this node only, ask these nodes, signal at these
+/// addresses if it is a phone, and be part of no other page (CSP level 3).
+pub(super) fn content_security_policy(
+    nodes: &[IpAddr],
+    port: Option<u16>,
+    phones: &[String],
+) -> String {
+    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let mut asks = "'self'".to_owned();
+    // A policy cannot name an address of IPv6.
+    for node in nodes.iter().filter(|node| node.is_ipv4()) {
+        let [http, ws] = match node.is_loopback() {
+            true => ["http", "ws"],
+            false => ["https", "wss"],
+        };
+        asks.push_str(&format!(" {http}://{node}{port} {ws}://{node}{port}"));
+    }
+    for server in phones.iter().filter(|server| !server.contains('[')) {
+        asks.push_str(&format!(" {server}"));
+    }
+    format!(
+        "default-src 'self'; connect-src {asks}; base-uri 'none'; form-action 'none'; \
+         img-src 'self' blob:; media-src 'self' blob:; frame-src blob:; \
+         frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'"
+    )
+}
+
+/// The addresses at which the nodes serve this interface, those that are up first.
+pub(super) fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
+    let state = context.state.read();
+    let nodes = state.nodes.values().map(|row| (!row.up, row.address));
+    let mut nodes: Vec<(bool, IpAddr)> = nodes.collect();
+    nodes.sort_unstable();
+    nodes.into_iter().map(|(_, address)| address).collect()
+}
+
+pub async fn addresses(Bypass(context): Bypass) -> Json<Vec<String>> {
+    let nodes = node_addresses(&context);
+    Json(nodes.iter().map(ToString::to_string).collect())
+}
+
+/// Lets pages that this node has not served ask it (CORS). They need a token like everybody else, and a
+/// browser adds none by itself. Paths outside `/v1/` are left out, since some of them need no token.
+pub async fn cors(request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
+        return next.run(request).await;
+    }
+    let asks_leave = request.method() == Method::OPTIONS
+        && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    let mut response = match asks_leave {
+        true => StatusCode::NO_CONTENT.into_response(),
+        false => next.run(request).await,
+    };
+    let mut say = |name: HeaderName, value: &'static str| {
+        let value = HeaderValue::from_static(value);
+        response.headers_mut().insert(name, value);
+    };
+    say(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
+    say(header::ACCESS_CONTROL_EXPOSE_HEADERS, "*");
+    if asks_leave {
+        say(
+            header::ACCESS_CONTROL_ALLOW_METHODS,
+            "GET, POST, PUT, PATCH, DELETE",
+        );
+        say(
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            "authorization, content-type, idempotency-key, prefer, strowger-reason",
+        );
+        // Browsers ask again after two hours at the latest.
+        say(header::ACCESS_CONTROL_MAX_AGE, "7200");
+    }
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn text(name: &str) -> &'static str {
+        let file = FILES.iter().find(|file| file.name == name);
+        file.expect("there is such a file").text
+    }
+
+    #[test]
+    fn pages_name_no_other_host_and_run_no_text() {
+        for StaticAsset { name, text } in FILES {
+            for (at, _) in text.match_indices("://") {
+                let rest = &text[at + 3..];
+                assert!(rest.starts_with("${"), "{name} names a host: {rest:.40}");
+            }
+            for banned in [
+                "innerHTML",
+                "outerHTML",
+                "insertAdjacentHTML",
+                "document.write",
+                "eval(",
+                "Function(",
+                "javascript:",
+                " style=",
+                " onclick=",
+                "<script>",
+                "<style",
+            ] {
+                assert!(!text.contains(banned), "{name} has {banned}");
+            }
+        }
+    }
+
+    #[test]
+    fn files_that_pages_load_are_served() {
+        let files = FILES.iter().chain(LIBRARIES);
+        let known: BTreeSet<&str> = files.map(|file| file.name).collect();
+        let mut used = BTreeSet::new();
+        for StaticAsset { name, text } in FILES {
+            let directory = &name[..name.rfind('/').map_or(0, |slash| slash + 1)];
+            let code = text.lines().filter(|line| !line.contains("@import"));
+            for line in code {
+                for (mark, base) in [("\"/page/", ""), ("'./", directory), ("'../", "")] {
+                    for rest in line.split(mark).skip(1) {
+                        let path = rest.split(['"', '\'']).next().unwrap_or_default();
+                        let path = format!("{base}{path}");
+                        assert!(known.contains(path.as_str()), "{name} loads {path}");
+                        used.insert(path);
+                    }
+                }
+            }
+        }
+        for library in LIBRARIES {
+            assert!(used.contains(library.name), "{} is unused", library.name);
+        }
+    }
+
+    /// The names of the texts of a language.
+    fn names(file: &str) -> BTreeSet<&'static str> {
+        let lines = text(file).lines().filter_map(|line| line.split_once(": "));
+        let names = lines.map(|(name, _)| name.trim());
+        names.filter(|name| !name.starts_with("//")).collect()
+    }
+
+    #[test]
+    fn both_languages_have_every_text_that_pages_show() {
+        let known = names("en.js");
+        assert!(known.len() > 50, "{known:?}");
+        assert_eq!(known, names("zh.js"));
+        for StaticAsset { name, text } in FILES {
+            for mark in ["say('", "data-say=\"", "data-hint=\""] {
+                for rest in text.split(mark).skip(1) {
+                    let wanted = rest.split(['"', '\'']).next().unwrap_or_default();
+                    assert!(known.contains(wanted), "{name} shows \"{wanted}\"");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn policy_lets_a_page_ask_all_nodes_and_nobody_else() {
+        let nodes: [IpAddr; 2] = [[127, 0, 0, 2].into(), [192, 0, 2, 12].into()];
+        let phones = ["wss://192.0.2.20:5443", "wss://[2001:db8::1]:5443"].map(str::to_owned);
+        let policy = content_security_policy(&nodes, Some(8080), &phones);
+        let wanted = "connect-src 'self' http://127.0.0.2:8080 ws://127.0.0.2:8080 \
+                      https://192.0.2.12:8080 wss://192.0.2.12:8080 wss://192.0.2.20:5443;";
+        assert!(policy.contains(wanted), "{policy}");
+        assert!(policy.starts_with("default-src 'self';"), "{policy}");
+    }
+}

@@ -1,0 +1,325 @@
+//! Recordings: the list, their sound, links for a browser, and marks that supervisors leave. Instead of a
+//! recording, a request may name its call.
+//!
+//! Before somebody hears one, the audit trail says so (`heard`).
+
+pub mod link;
+
+use axum::Json;
+use axum::body::Body as Sound;
+use axum::extract::{Path, Query};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api as api;
+use strowger_api::ops::{AudioQuery, Format, PlaybackTarget, RecordingQuery};
+use strowger_audio::recording::wav::Wav;
+use strowger_model::command::{Command, Dial, RecordingChange};
+use strowger_model::ids::{Extension, RecordingId, TenantId};
+use strowger_model::recording::RecordingRow;
+use strowger_service::call::cdr_search::NumberFilter;
+use strowger_service::error::{ApiError, Body};
+use strowger_service::idempotency;
+use strowger_service::reader::Reader;
+use strowger_service::recording::links::author_key;
+use strowger_service::search::{self, Field};
+use strowger_service::security::principal::set_audit_target;
+use strowger_supervisor::task;
+use tokio::sync::mpsc;
+
+use super::call::cdrs::{parse_page_cursor, parse_time};
+use super::call::dial::originate_playback;
+use crate::limits;
+
+routes! {
+    recording_list => list,
+    recording_show => show,
+    recording_export => download_audio,
+    recording_link => link,
+    recording_play => play,
+    recording_mark => review,
+    recording_hold => hold,
+    recording_remove => remove,
+}
+
+fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
+    let is_queue = |queue: &String| row.attribution().has_queue(queue.as_str());
+    let is_agent = |agent: &String| row.attribution().has_agent(agent.as_str());
+    query.queue.as_ref().is_none_or(is_queue) && query.agent.as_ref().is_none_or(is_agent)
+}
+
+pub async fn list(
+    reader: Reader,
+    Query(asked): Query<RecordingQuery>,
+) -> Result<Json<Vec<api::Recording>>, ApiError> {
+    let asked = RecordingQuery {
+        queue: reader.resolve_filter(StatsGrouping::Queue, asked.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, asked.agent.as_deref())?,
+        ..asked
+    };
+    let end = reader.next_id();
+    let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
+    let wanted = asked.last.unwrap_or(limits::PAGE_DEFAULT);
+    let wanted = wanted.min(limits::PAGE_MAX);
+    let (zone, mask) = (reader.zone(), reader.mask.clone());
+    let (from, to) = (
+        parse_time(asked.from.as_deref(), &zone)?,
+        parse_time(asked.to.as_deref(), &zone)?,
+    );
+    let number = asked
+        .number
+        .as_deref()
+        .map(|text| NumberFilter::new(reader.site().ok(), text).with_mask(mask));
+    let list = reader.blocking(move |reader| {
+        let has_number = |row: &RecordingRow| {
+            number.as_ref().is_none_or(|number| {
+                // A search would reveal a withheld number.
+                (number.matches(&row.from) || number.matches(&row.to))
+                    && reader.withheld(row.call).is_empty()
+            })
+        };
+        let query = search::Query::all([
+            search::Query::filter(Field::Queue, asked.queue.as_ref()),
+            search::Query::filter(Field::Agent, asked.agent.as_ref()),
+            number
+                .as_ref()
+                .map(NumberFilter::index_query)
+                .unwrap_or_default(),
+        ]);
+        reader.recordings(query, (from, to), before.min(end), |rows| {
+            rows.filter_map(|(_, row)| row)
+                .filter(|row| Some(row.began_at) >= from && to.is_none_or(|to| row.began_at < to))
+                .filter(|row| matches_query(&asked, row) && has_number(row))
+                .take(wanted)
+                .map(|row| reader.recording(&row))
+                .collect()
+        })
+    });
+    list.await.map(Json)
+}
+
+pub async fn show(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<api::Recording>, ApiError> {
+    let row = reader.find_recording(&id)?;
+    Ok(Json(reader.recording_detail(row).await))
+}
+
+pub async fn download_audio(
+    reader: Reader,
+    Path(id): Path<String>,
+    Query(wanted): Query<AudioQuery>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let row = reader.find_recording(&id)?;
+    let listener = format!("{} {}", author_key(reader.author), row.id);
+    match wanted.format {
+        Format::Wav => serve_audio(&reader, (row.id, listener), &headers).await,
+        Format::Opus => hear_opus(&reader, (row.id, listener)).await,
+    }
+}
+
+/// The sound of a message in a mailbox, with one channel.
+pub(super) async fn serve_voicemail(
+    reader: &Reader,
+    id: RecordingId,
+    headers: &HeaderMap,
+) -> Result<Response, ApiError> {
+    let listener = format!("{} {id}", author_key(reader.author));
+    let (found, damage) = found(reader, (id, listener), headers).await?;
+    let file = found.mono().await;
+    let length = u64::try_from(file.len()).unwrap_or(u64::MAX);
+    let range = range(headers, length);
+    let (from, to) = range.unwrap_or((0, length));
+    let place = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
+    let part = file.get(place(from)..place(to)).unwrap_or_default();
+    Ok((
+        damage,
+        wav_answer((range, length), Sound::from(part.to_vec())),
+    )
+        .into_response())
+}
+
+/// A WAV file with so many bytes, or the range of it that was asked for.
+fn wav_answer((range, length): (Option<(u64, u64)>, u64), sound: Sound) -> Response {
+    let (from, to) = range.unwrap_or((0, length));
+    let headers = [
+        (header::CONTENT_TYPE, "audio/wav".to_owned()),
+        (header::CONTENT_LENGTH, (to - from).to_string()),
+        (header::ACCEPT_RANGES, "bytes".to_owned()),
+        (header::CACHE_CONTROL, "no-store".to_owned()),
+    ];
+    let mut response = (headers, sound).into_response();
+    if range.is_some() {
+        *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+        let place = format!("bytes {from}-{}/{length}", to - 1);
+        if let Ok(place) = place.parse() {
+            response.headers_mut().insert(header::CONTENT_RANGE, place);
+        }
+    }
+    response
+}
+
+/// The bytes that a request wants of a file with so many: from the first on, up to the second one. `None`
+/// for all.
+fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
+    let range = headers.get(header::RANGE)?.to_str().ok()?;
+    let (from, last) = range.strip_prefix("bytes=")?.split_once('-')?;
+    let (from, to) = match (from.parse::<u64>(), last.parse::<u64>()) {
+        (Ok(from), Ok(last)) => (from, last.saturating_add(1)),
+        (Ok(from), Err(_)) if last.is_empty() => (from, length),
+        (Err(_), Ok(count)) if from.is_empty() => (length.saturating_sub(count), length),
+        _ => return None,
+    };
+    Some((from, to.min(length))).filter(|(from, to)| from < to)
+}
+
+/// Finds the sound of a recording, and notes who hears it. The returned headers report damage.
+async fn found(
+    reader: &Reader,
+    (id, listener): (RecordingId, String),
+    request: &HeaderMap,
+) -> Result<(Wav, HeaderMap), ApiError> {
+    // A player that seeks cannot wait for the whole recording to be read.
+    let found = reader
+        .audio(id, !request.contains_key(header::RANGE))
+        .await?;
+    let mut damage = HeaderMap::new();
+    let damaged_ms = found.layout.damaged_ms();
+    if damaged_ms > 0 {
+        damage.insert(api::DAMAGED_MS_HEADER, damaged_ms.into());
+    }
+    reader.audit_once(listener).await?;
+    Ok((found, damage))
+}
+
+async fn hear_opus(reader: &Reader, heard: (RecordingId, String)) -> Result<Response, ApiError> {
+    let id = heard.0;
+    let (found, damage) = found(reader, heard, &HeaderMap::new()).await?;
+
+    let headers = [
+        (header::CONTENT_TYPE, "audio/ogg"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    Ok((damage, headers, reader.opus(id, found)?).into_response())
+}
+
+pub(super) async fn serve_audio(
+    reader: &Reader,
+    heard: (RecordingId, String),
+    headers: &HeaderMap,
+) -> Result<Response, ApiError> {
+    let (found, damage) = found(reader, heard, headers).await?;
+    let length = found.file_size();
+    let range = range(headers, length);
+    let (from, to) = range.unwrap_or((0, length));
+    let (sender, mut parts) = mpsc::channel(4);
+    task::spawn(found.send((from, to), sender));
+    let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
+    Ok((
+        damage,
+        wav_answer((range, length), Sound::from_stream(parts)),
+    )
+        .into_response())
+}
+
+pub async fn link(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<api::RecordingLink>, ApiError> {
+    reader.recording_link(&id).await.map(Json)
+}
+
+pub async fn play(
+    reader: Reader,
+    Path(id): Path<String>,
+    Body(wish): Body<PlaybackTarget>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let row = reader.find_recording(&id)?;
+    play_on_phone(&reader, row.tenant, row.id, wish.at).await
+}
+
+/// Rings the phone of an extension, and plays a recording or a message there.
+pub(super) async fn play_on_phone(
+    reader: &Reader,
+    tenant: TenantId,
+    id: RecordingId,
+    extension: String,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    // Somebody else may sit at that phone.
+    set_audit_target(&format!("{id} at {extension}"));
+    reader.audio(id, false).await?;
+    let wish = Dial {
+        plays: Some(id),
+        ..Dial::new(Extension::from(extension), id.to_string())
+    };
+    originate_playback(reader, tenant, wish).await
+}
+
+async fn change(
+    reader: &Reader,
+    id: &str,
+    change: RecordingChange,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let row = reader.find_recording(id)?;
+    let command = Command::Recording {
+        tenant: row.tenant,
+        recording: row.id,
+        change,
+    };
+    idempotency::prepare_response(&serde_json::json!({ "id": id }));
+    reader.commit(&command).await?;
+    Ok(Json(serde_json::json!({ "id": id })))
+}
+
+pub async fn review(
+    reader: Reader,
+    Path(id): Path<String>,
+    Body(wish): Body<api::RecordingReviewRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let api::RecordingReviewRequest { mark, text } = wish;
+    change(&reader, &id, RecordingChange::Review { mark, text }).await
+}
+
+pub async fn hold(
+    reader: Reader,
+    Path(id): Path<String>,
+    Body(wish): Body<api::LegalHoldRequest>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    change(&reader, &id, RecordingChange::Hold(wish.on)).await
+}
+
+pub async fn remove(
+    reader: Reader,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    change(&reader, &id, RecordingChange::Remove).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_player_gets_the_part_that_it_asks_for() {
+        let asked = |text: &str| {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::RANGE, text.parse().expect("a value"));
+            range(&headers, 1_000)
+        };
+        assert_eq!(asked("bytes=0-"), Some((0, 1_000)));
+        assert_eq!(asked("bytes=10-19"), Some((10, 20)));
+        assert_eq!(asked("bytes=990-5000"), Some((990, 1_000)));
+        assert_eq!(asked("bytes=-100"), Some((900, 1_000)));
+        for all in [
+            "bytes=1000-",
+            "bytes=5-4",
+            "bytes=-",
+            "bytes=1-2,5-6",
+            "lines=1-2",
+        ] {
+            assert_eq!(asked(all), None, "{all}");
+        }
+    }
+}

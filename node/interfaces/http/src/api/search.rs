@@ -1,0 +1,119 @@
+//! Full-text search over calls, notes, conversations, cases and transcripts.
+
+use axum::Json;
+use axum::extract::Query;
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api::ops::FullTextQuery;
+use strowger_api::{SearchKind, SearchPage};
+use strowger_model::time::TimeMs;
+use strowger_service::crm::customers::{non_blank, page_limit};
+use strowger_service::error::ApiError;
+use strowger_service::reader::{Reader, SearchCursor, SearchRequest};
+use strowger_service::recording::links::author_key;
+use strowger_service::search::terms::SearchTerm;
+use tokio::sync::Semaphore;
+
+use super::call::cdrs::parse_time;
+use crate::limits::SEARCH_WORDS_MAX;
+
+routes! {
+    history_search => search,
+}
+
+/// The longest search text.
+pub(super) const QUERY_BYTES: usize = 256;
+/// Searches take turns, so that scans use at most one core.
+pub(super) static SEARCHING: Semaphore = Semaphore::const_new(1);
+
+pub async fn search(
+    reader: Reader,
+    Query(query): Query<FullTextQuery>,
+) -> Result<Json<SearchPage>, ApiError> {
+    let reader = reader.with_queue_history();
+    let request = validate(&reader, query).await?;
+    if request.kinds.contains(&SearchKind::Transcript) && reader.may_search(SearchKind::Transcript)
+    {
+        reader
+            .audit_once(format!("{} search", author_key(reader.author)))
+            .await?;
+    }
+    let permit = SEARCHING.acquire().await;
+    let page = reader.blocking(move |reader| {
+        let _permit = permit;
+        reader.search(request)
+    });
+    let page = page.await??;
+    let ids: Vec<&str> = page
+        .hits
+        .iter()
+        .filter(|hit| hit.kind == SearchKind::Conversation)
+        .map(|hit| hit.id.as_str())
+        .collect();
+    reader.audit_history(&ids).await?;
+    Ok(Json(page))
+}
+
+async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest, ApiError> {
+    if query.q.len() > QUERY_BYTES {
+        return Err(ApiError::bad_request(
+            format!("the search text exceeds {QUERY_BYTES} bytes"),
+            "search for a few words",
+        ));
+    }
+    let terms = SearchTerm::parse(&query.q, &reader.site()?, &reader.mask);
+    if !(1..=SEARCH_WORDS_MAX).contains(&terms.len()) {
+        let what = format!("the search text has {} words or phrases", terms.len());
+        return Err(ApiError::bad_request(
+            what,
+            &format!("use 1 to {SEARCH_WORDS_MAX}; punctuation is ignored"),
+        ));
+    }
+    let zone = reader.zone();
+    let from = parse_time(query.from.as_deref(), &zone)?.unwrap_or_default();
+    let to = parse_time(query.to.as_deref(), &zone)?.unwrap_or(TimeMs(u64::MAX));
+    if to <= from {
+        return Err(ApiError::bad_request(
+            "`to` is not after `from`",
+            "`to` is exclusive: for one day, specify the next",
+        ));
+    }
+    let cursor = non_blank(query.before).map_or(Ok(SearchCursor::START), |text| {
+        SearchCursor::parse(&text).ok_or_else(|| {
+            ApiError::bad_request(
+                format!("invalid cursor {text:?}"),
+                "use the `cursor` of the previous page",
+            )
+        })
+    });
+    Ok(SearchRequest {
+        terms,
+        kinds: kinds(reader, non_blank(query.kind))?,
+        queue: reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
+        agent: reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
+        customer: reader.named_customer(query.customer.as_deref()).await?,
+        period: from..to,
+        cursor: cursor?,
+        limit: page_limit(query.last).max(1),
+    })
+}
+
+fn kinds(reader: &Reader, list: Option<String>) -> Result<Vec<SearchKind>, ApiError> {
+    let Some(list) = list else {
+        return Ok(SearchKind::ALL.map(|(kind, _)| kind).into());
+    };
+    let parse = |word: &str| match SearchKind::ALL
+        .into_iter()
+        .find(|(_, name)| *name == word.trim())
+    {
+        Some((kind, _)) if reader.may_search(kind) => Ok(kind),
+        Some((_, name)) => Err(reader.forbid(&format!("has no access to the text of {name}s"))),
+        None => {
+            let names = SearchKind::ALL.map(|(_, name)| name).join(", ");
+            Err(ApiError::bad_request(
+                format!("invalid kind {word:?}"),
+                &format!("use {names}"),
+            ))
+        }
+    };
+    list.split(',').map(parse).collect()
+}

@@ -1,0 +1,629 @@
+//! The metrics text for Prometheus, from the same figures as the rest of the interface.
+
+pub mod channels;
+pub mod jobs;
+pub mod reporting;
+
+use std::collections::BTreeMap;
+use std::fmt::{Display, Write};
+
+use strowger_analytics::statistics::mos::{MosHistogram, SCORE_BOUNDS};
+use strowger_api as api;
+use strowger_cluster::ClusterStats;
+use strowger_cluster::commits::BOUNDS_MS;
+use strowger_model::crm::case_sum::CaseSumRow;
+use strowger_model::operations::condition::Severity;
+use strowger_model::statistics::tally::{WAIT_CLASSES, wait_bucket_bound_ms};
+use strowger_platform::lookup::LookupCounts;
+use strowger_platform::memory::Memory;
+
+/// The values that the metrics show.
+#[derive(Debug)]
+pub struct MetricsSnapshot<'a> {
+    /// Totals of the queues.
+    pub figures: &'a [api::CallStats],
+    /// Trunks.
+    pub trunks: &'a [api::Trunk],
+    /// Alarms in force.
+    pub alarms: &'a [api::Alarm],
+    /// Restarts of supervised tasks, by name.
+    pub task_restarts: &'a [(String, u64)],
+    /// Nodes by state.
+    pub nodes: &'a BTreeMap<&'static str, u64>,
+    /// Whether this node leads.
+    pub leads: bool,
+    /// Bytes free on the disk of this node's data.
+    pub disk_free: Option<u64>,
+    /// Expiry of the active CA in ms since 1970, if it has one.
+    pub ca_expires_ms: Option<u64>,
+    /// Open cases, for each kind that has some.
+    pub cases: &'a [CaseSumRow],
+    /// Live calls.
+    pub calls: u64,
+    /// Registered contacts.
+    pub registrations: u64,
+    /// Agreement and storage.
+    pub cluster: &'a ClusterStats,
+    /// RTP port pairs in use on this node.
+    pub rtp_ports: u64,
+    /// RTP packets transcoded here between far ends without a common codec since the node started.
+    pub rtp_transcoded: u64,
+    /// CPU load of the busiest media thread, in percent.
+    pub media_load: u64,
+    /// RTP packets that the kernel has relayed here since the node started.
+    pub rtp_in_kernel: u64,
+    /// Memory of the SIP messages that are kept for ladders.
+    pub ladder_bytes: u64,
+    /// Live call actors on this node.
+    pub call_actors: u64,
+    /// Tasks of this node's runtime that have not ended.
+    pub tasks: u64,
+    /// SIP messages received and sent since the node started.
+    pub sip_messages: (u64, u64),
+    /// Protocol, cause and number of the messages dropped since the node started.
+    pub dropped: &'a [(&'static str, &'static str, u64)],
+    /// Cause and number of strangers' calls refused since the node started.
+    pub refused: &'a [(&'static str, u64)],
+    /// Logins that have failed since the node started.
+    pub logins_failed: u64,
+    /// Sources that all nodes hold back.
+    pub banned_sources: u64,
+    /// Scores of five seconds of sound each since the node started, by kind of far end.
+    pub scores: &'a [(&'static str, MosHistogram)],
+    /// Live calls of this node with sound in one direction only.
+    pub one_way_calls: u64,
+    /// Requests of phones for their settings since the node started, by outcome.
+    pub phone_files: &'a [(&'static str, u64)],
+    /// Counts of what flows have looked up here.
+    pub look_ups: &'a [LookupCounts],
+    /// Requests refused since the node started because their token does not permit them, by token.
+    pub forbidden: &'a BTreeMap<String, u64>,
+    /// Event readers connected here.
+    pub event_readers: u64,
+    /// Checks of the state that found an invariant broken.
+    pub breaches: u64,
+    /// Memory of this process.
+    pub memory: Memory,
+}
+
+/// The metrics as text, format version 0.0.4.
+pub fn render(readings: &MetricsSnapshot<'_>) -> String {
+    let mut out = String::with_capacity(4_096);
+    type Total = (&'static str, fn(&api::CallStats) -> u64);
+    let totals: [Total; 11] = [
+        ("offered", |figures| figures.offered),
+        ("answered", |figures| figures.answered),
+        ("abandoned", |figures| figures.abandoned),
+        ("overflowed", |figures| figures.overflowed),
+        ("callback_taken", |figures| figures.callback_taken),
+        ("node_lost", |figures| figures.node_lost),
+        ("answered_in_target", |figures| figures.answered_in_target),
+        ("abandoned_in_target", |figures| figures.abandoned_in_target),
+        ("short_abandoned", |figures| figures.short_abandoned),
+        ("offers", |figures| figures.offers),
+        ("missed", |figures| figures.missed),
+    ];
+    for (word, value) in totals {
+        let name = format!("strowger_queue_{word}_total");
+        head(
+            &mut out,
+            &name,
+            "counter",
+            "Queue calls and agent offers, by result.",
+        );
+        for figures in readings.figures {
+            line(&mut out, &name, &queue_labels(figures), value(figures));
+        }
+    }
+    let name = "strowger_queue_waiting";
+    head(&mut out, name, "gauge", "Calls waiting in the queue.");
+    for figures in readings.figures {
+        line(&mut out, name, &queue_labels(figures), figures.waiting);
+    }
+    waits(&mut out, readings.figures);
+    let name = "strowger_trunk_channels_in_use";
+    head(
+        &mut out,
+        name,
+        "gauge",
+        "Trunk channels in use across the cluster.",
+    );
+    for trunk in readings.trunks {
+        line(&mut out, name, &[("trunk", &trunk.name)], trunk.in_use);
+    }
+    type Count = (
+        &'static str,
+        &'static str,
+        &'static str,
+        fn(&api::Trunk) -> u64,
+    );
+    let counts: [Count; 5] = [
+        (
+            "strowger_trunk_channels",
+            "gauge",
+            "Configured trunk channels.",
+            |trunk| trunk.channels,
+        ),
+        (
+            "strowger_trunk_channels_peak",
+            "gauge",
+            "Peak trunk channels in use.",
+            |trunk| trunk.peak,
+        ),
+        (
+            "strowger_trunk_seized_total",
+            "counter",
+            "Trunk channel seizures.",
+            |trunk| trunk.seized,
+        ),
+        (
+            "strowger_trunk_refused_total",
+            "counter",
+            "Calls blocked by the channel limit or rate limit, or rejected by the carrier.",
+            |trunk| trunk.refused,
+        ),
+        (
+            "strowger_trunk_doubtful_total",
+            "counter",
+            "Channels released without a final response from the remote party.",
+            |trunk| trunk.doubtful,
+        ),
+    ];
+    for (name, kind, help, value) in counts {
+        head(&mut out, name, kind, help);
+        for trunk in readings.trunks {
+            line(&mut out, name, &[("trunk", &trunk.name)], value(trunk));
+        }
+    }
+    cases(&mut out, readings.cases);
+    health(&mut out, readings);
+    agreement(&mut out, readings.cluster);
+    sound(&mut out, readings);
+    let cluster = readings.cluster;
+    let single = [
+        (
+            "strowger_calls",
+            "gauge",
+            "Live calls in the cluster.",
+            readings.calls,
+        ),
+        (
+            "strowger_registrations",
+            "gauge",
+            "SIP registrations.",
+            readings.registrations,
+        ),
+        ("strowger_raft_term", "gauge", "Raft term.", cluster.term),
+        (
+            "strowger_raft_applied",
+            "gauge",
+            "Index of the last applied Raft log entry.",
+            cluster.applied,
+        ),
+        (
+            "strowger_raft_entries_total",
+            "counter",
+            "Raft log entries applied since process start.",
+            cluster.entries,
+        ),
+        (
+            "strowger_raft_proposals_total",
+            "counter",
+            "Commands applied.",
+            cluster.proposals,
+        ),
+        (
+            "strowger_raft_syncs_total",
+            "counter",
+            "Synced writes since process start.",
+            cluster.syncs,
+        ),
+        (
+            "strowger_store_memory_bytes",
+            "gauge",
+            "Memory used by the store's write buffers and caches on this node.",
+            cluster.store_memory,
+        ),
+        (
+            "strowger_ladder_memory_bytes",
+            "gauge",
+            "Memory used by SIP traces of recent calls on this node.",
+            readings.ladder_bytes,
+        ),
+        (
+            "strowger_memory_allocated_bytes",
+            "gauge",
+            "Memory allocated by this process, including the store.",
+            readings.memory.allocated,
+        ),
+        (
+            "strowger_memory_resident_bytes",
+            "gauge",
+            "Resident memory backing this process's allocations, including fragmentation.",
+            readings.memory.resident,
+        ),
+        (
+            "strowger_rtp_ports_in_use",
+            "gauge",
+            "RTP port pairs in use on this node.",
+            readings.rtp_ports,
+        ),
+        (
+            "strowger_rtp_transcoded_total",
+            "counter",
+            "RTP packets transcoded between G.711, G.722 and Opus on this node.",
+            readings.rtp_transcoded,
+        ),
+        (
+            "strowger_media_load_percent",
+            "gauge",
+            "CPU load of the busiest media thread on this node.",
+            readings.media_load,
+        ),
+        (
+            "strowger_rtp_in_kernel_total",
+            "counter",
+            "RTP packets relayed in the kernel on this node.",
+            readings.rtp_in_kernel,
+        ),
+        (
+            "strowger_call_actors",
+            "gauge",
+            "Call actors on this node.",
+            readings.call_actors,
+        ),
+        (
+            "strowger_tasks",
+            "gauge",
+            "Async tasks on this node.",
+            readings.tasks,
+        ),
+        (
+            "strowger_sip_received_total",
+            "counter",
+            "SIP messages received by this node.",
+            readings.sip_messages.0,
+        ),
+        (
+            "strowger_sip_sent_total",
+            "counter",
+            "SIP messages sent by this node.",
+            readings.sip_messages.1,
+        ),
+        (
+            "strowger_logins_failed_total",
+            "counter",
+            "Authentication failures due to a wrong password on this node.",
+            readings.logins_failed,
+        ),
+        (
+            "strowger_banned_sources",
+            "gauge",
+            "Sources banned cluster-wide after failed authentication or account scanning.",
+            readings.banned_sources,
+        ),
+        (
+            "strowger_event_readers",
+            "gauge",
+            "Event stream connections on this node.",
+            readings.event_readers,
+        ),
+        (
+            "strowger_invariant_breaches_total",
+            "counter",
+            "State checks that found an invariant violation on this node.",
+            readings.breaches,
+        ),
+    ];
+    for (name, kind, help, value) in single {
+        head(&mut out, name, kind, help);
+        line(&mut out, name, &[], value);
+    }
+    let name = "strowger_dropped_total";
+    head(
+        &mut out,
+        name,
+        "counter",
+        "Messages and packets dropped by this node, by cause.",
+    );
+    for (protocol, cause, number) in readings.dropped {
+        line(
+            &mut out,
+            name,
+            &[("protocol", protocol), ("cause", cause)],
+            *number,
+        );
+    }
+    let name = "strowger_refused_total";
+    head(
+        &mut out,
+        name,
+        "counter",
+        "Calls rejected by this node without a CDR, by cause.",
+    );
+    for (cause, number) in readings.refused {
+        line(&mut out, name, &[("cause", cause)], *number);
+    }
+    let name = "strowger_phone_files_total";
+    let help = "Phone provisioning requests to this node, by outcome.";
+    head(&mut out, name, "counter", help);
+    for (outcome, number) in readings.phone_files {
+        line(&mut out, name, &[("outcome", outcome)], *number);
+    }
+    looked_up(&mut out, readings.look_ups);
+    let name = "strowger_forbidden_total";
+    let help = "Requests that this node rejected as forbidden, by token name.";
+    head(&mut out, name, "counter", help);
+    for (token, number) in readings.forbidden {
+        line(&mut out, name, &[("token", token)], *number);
+    }
+    out
+}
+
+/// Questions of flows, and the time that their answers took.
+fn looked_up(out: &mut String, look_ups: &[LookupCounts]) {
+    let name = "strowger_look_ups_total";
+    let help = "IVR lookups on this node, by lookup and outcome: kept is a cache hit, spared is skipped \
+     because the host is down.";
+    head(out, name, "counter", help);
+    for one in look_ups {
+        for (outcome, number) in one.outcomes {
+            let labels = [("look_up", one.name.as_str()), ("outcome", outcome)];
+            line(out, name, &labels, number);
+        }
+    }
+    let name = "strowger_look_up_seconds_total";
+    head(out, name, "counter", "Total response time of lookup hosts.");
+    for one in look_ups {
+        line(out, name, &[("look_up", &one.name)], seconds(one.took_ms));
+    }
+}
+
+/// The metrics that should alert an operator.
+fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
+    let name = "strowger_alarms";
+    head(out, name, "gauge", "Active alarms, one per cause.");
+    for severity in Severity::ALL.map(Severity::as_str) {
+        let alarms = readings.alarms.iter();
+        let number = alarms.filter(|alarm| alarm.severity == severity).count();
+        line(out, name, &[("severity", severity)], number);
+    }
+    let name = "strowger_task_restarts_total";
+    head(
+        out,
+        name,
+        "counter",
+        "Restarts of background tasks after a panic.",
+    );
+    for (task, restarts) in readings.task_restarts {
+        line(out, name, &[("task", task)], restarts);
+    }
+    let name = "strowger_nodes";
+    head(out, name, "gauge", "Cluster nodes by state.");
+    for (state, number) in readings.nodes {
+        line(out, name, &[("state", *state)], number);
+    }
+    let name = "strowger_leader";
+    head(out, name, "gauge", "1 on the leader, 0 on other nodes.");
+    line(out, name, &[], u8::from(readings.leads));
+    let name = "strowger_trunk_up";
+    let help = "1 if the trunk is reachable, 0 if not; absent until first checked.";
+    head(out, name, "gauge", help);
+    for trunk in readings.trunks {
+        let up = match trunk.state.as_str() {
+            "up" => 1,
+            "down" => 0,
+            _ => continue,
+        };
+        line(out, name, &[("trunk", &trunk.name)], up);
+    }
+    if let Some(expires_ms) = readings.ca_expires_ms {
+        let name = "strowger_ca_expiry_timestamp_seconds";
+        head(
+            out,
+            name,
+            "gauge",
+            "Unix time at which the active cluster CA expires.",
+        );
+        line(out, name, &[], expires_ms / 1_000);
+    }
+    if let Some(free) = readings.disk_free {
+        let name = "strowger_disk_free_bytes";
+        let help = "Available bytes on this node's data disk.";
+        head(out, name, "gauge", help);
+        line(out, name, &[], free);
+    }
+}
+
+/// The clock of this node, and the time that its commands take to be committed.
+fn agreement(out: &mut String, cluster: &ClusterStats) {
+    let name = "strowger_clock_offset_seconds";
+    let help = "Estimated clock offset of this node from the leader.";
+    head(out, name, "gauge", help);
+    let offset = cluster.clock_offset_ms;
+    let sign = if offset < 0 { "-" } else { "" };
+    let value = format!("{sign}{}", seconds(offset.unsigned_abs()));
+    line(out, name, &[], value);
+    let name = "strowger_commit_seconds";
+    let help = "Commit latency of commands from this node.";
+    head(out, name, "histogram", help);
+    let bucket = format!("{name}_bucket");
+    let mut count = 0;
+    let bounds = BOUNDS_MS.iter().map(|bound| seconds(*bound));
+    let bounds = bounds.chain(["+Inf".to_owned()]);
+    for (le, commits) in bounds.zip(cluster.commits.classes) {
+        count += commits;
+        line(out, &bucket, &[("le", &le)], count);
+    }
+    let sum = seconds(cluster.commits.sum_us / 1_000);
+    line(out, &format!("{name}_sum"), &[], sum);
+    line(out, &format!("{name}_count"), &[], count);
+}
+
+/// How calls sound that pass this node.
+fn sound(out: &mut String, readings: &MetricsSnapshot<'_>) {
+    let name = "strowger_sound_mos";
+    let help = "MOS of received audio, sampled every five seconds per call leg.";
+    head(out, name, "histogram", help);
+    let bucket = format!("{name}_bucket");
+    for (kind, scores) in readings.scores {
+        let mut count = 0;
+        let bounds = SCORE_BOUNDS.iter().map(|bound| hundredths((*bound).into()));
+        let bounds = bounds.chain(["+Inf".to_owned()]);
+        for (le, stretches) in bounds.zip(scores.classes) {
+            count += stretches;
+            line(out, &bucket, &[("kind", kind), ("le", &le)], count);
+        }
+        let sum = hundredths(scores.sum);
+        line(out, &format!("{name}_sum"), &[("kind", kind)], sum);
+        line(out, &format!("{name}_count"), &[("kind", kind)], count);
+    }
+    arrival(out, readings.scores);
+    let name = "strowger_one_way_calls";
+    let help = "Calls with one-way audio on this node.";
+    head(out, name, "gauge", help);
+    line(out, name, &[], readings.one_way_calls);
+}
+
+/// How the sound of far ends arrives: losses, jitter and round trip.
+fn arrival(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
+    type Count = (&'static str, &'static str, fn(&MosHistogram) -> u64);
+    let counts: [Count; 2] = [
+        (
+            "strowger_sound_packets_total",
+            "Inbound RTP packets expected by this node, including lost packets.",
+            |one| one.packets,
+        ),
+        (
+            "strowger_sound_packets_lost_total",
+            "Inbound RTP packets lost before reaching this node.",
+            |one| one.lost,
+        ),
+    ];
+    for (name, help, value) in counts {
+        head(out, name, "counter", help);
+        for (kind, one) in scores {
+            line(out, name, &[("kind", kind)], value(one));
+        }
+    }
+    // The name, the help, the sum in microseconds, and the number of values.
+    type Sum = (&'static str, &'static str, fn(&MosHistogram) -> (u64, u64));
+    let sums: [Sum; 2] = [
+        (
+            "strowger_sound_jitter_seconds",
+            "Jitter of received audio, sampled every five seconds per call leg.",
+            |one| (one.jitter_us, one.classes.iter().sum::<u64>()),
+        ),
+        (
+            "strowger_sound_round_trip_seconds",
+            "Round-trip time, sampled every five seconds per call leg whose phone reports it.",
+            |one| (one.round_trips_us, one.round_trips),
+        ),
+    ];
+    for (name, help, value) in sums {
+        head(out, name, "summary", help);
+        for (kind, one) in scores {
+            let (sum_us, count) = value(one);
+            let sum = seconds(sum_us / 1_000);
+            line(out, &format!("{name}_sum"), &[("kind", kind)], sum);
+            line(out, &format!("{name}_count"), &[("kind", kind)], count);
+        }
+    }
+}
+
+/// The waits of answered calls as a histogram, a bucket for each doubling.
+fn waits(out: &mut String, figures: &[api::CallStats]) {
+    let name = "strowger_queue_wait_seconds";
+    head(out, name, "histogram", "Wait time of answered calls.");
+    let bucket = format!("{name}_bucket");
+    for one in figures {
+        let [tenant, queue] = queue_labels(one);
+        let bounds = (0..WAIT_CLASSES)
+            .step_by(4)
+            .filter_map(wait_bucket_bound_ms);
+        for bound in bounds {
+            let within = one.waits.iter();
+            let within = within.filter(|class| class.le_ms.is_some_and(|le| le <= bound));
+            let count: u64 = within.map(|class| class.count).sum();
+            let le = seconds(bound);
+            line(out, &bucket, &[tenant, queue, ("le", &le)], count);
+        }
+        line(out, &bucket, &[tenant, queue, ("le", "+Inf")], one.answered);
+        let sum = seconds(one.answered_wait_ms);
+        line(out, &format!("{name}_sum"), &[tenant, queue], sum);
+        line(
+            out,
+            &format!("{name}_count"),
+            &[tenant, queue],
+            one.answered,
+        );
+    }
+}
+
+/// Hundredths as whole ones, without trailing zeros.
+fn hundredths(count: u64) -> String {
+    seconds(count.saturating_mul(10))
+}
+
+/// Milliseconds as seconds, without trailing zeros.
+fn seconds(ms: u64) -> String {
+    let text = format!("{}.{:03}", ms / 1_000, ms % 1_000);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// Appends the lag of continuous backup.
+pub fn append_backup_lag(out: &mut String, lag_ms: u64) {
+    let name = "strowger_backup_lag_seconds";
+    let help = "Upper bound of the age of changes that continuous backup has not archived.";
+    head(out, name, "gauge", help);
+    line(out, name, &[], seconds(lag_ms));
+}
+
+fn queue_labels(figures: &api::CallStats) -> [(&'static str, &str); 2] {
+    [("tenant", &figures.tenant), ("queue", &figures.name)]
+}
+
+fn cases(out: &mut String, sums: &[CaseSumRow]) {
+    type Count = (&'static str, &'static str, fn(&CaseSumRow) -> u64);
+    let counts: [Count; 2] = [
+        ("strowger_cases_open", "Open cases by type.", |sum| sum.open),
+        ("strowger_cases_overdue", "Overdue cases by type.", |sum| {
+            sum.overdue
+        }),
+    ];
+    for (name, help, value) in counts {
+        head(out, name, "gauge", help);
+        for sum in sums {
+            line(out, name, &[("kind", sum.kind.as_str())], value(sum));
+        }
+    }
+}
+
+fn head(out: &mut String, name: &str, kind: &str, help: &str) {
+    // Writing to a string cannot fail.
+    let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}");
+}
+
+fn line(out: &mut String, name: &str, labels: &[(&str, &str)], value: impl Display) {
+    out.push_str(name);
+    for (place, (label, text)) in labels.iter().enumerate() {
+        out.push(if place == 0 { '{' } else { ',' });
+        let _ = write!(out, "{label}=\"");
+        for letter in text.chars() {
+            match letter {
+                '\\' => out.push_str("\\\\"),
+                '"' => out.push_str("\\\""),
+                '\n' => out.push_str("\\n"),
+                other => out.push(other),
+            }
+        }
+        out.push('"');
+    }
+    if !labels.is_empty() {
+        out.push('}');
+    }
+    let _ = writeln!(out, " {value}");
+}
+
+#[cfg(test)]
+mod tests;

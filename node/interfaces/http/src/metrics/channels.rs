@@ -1,0 +1,91 @@
+//! Metrics of digital channels, per queue and per account.
+
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_api::CallStats;
+use strowger_model::conversation::{AccountRow, Medium};
+use strowger_model::ids::TenantId;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use super::{head, line};
+
+/// Name, help and value.
+type Metric<T> = (&'static str, &'static str, fn(&T) -> Option<u64>);
+
+#[rustfmt::skip]
+const QUEUES: [Metric<CallStats>; 9] = [
+    ("strowger_conversations_waiting", "Conversations waiting or offered.", |one| Some(one.waiting)),
+    ("strowger_conversations_offered_total", "Conversations that entered the queue.", |one| Some(one.offered)),
+    ("strowger_conversations_answered_total", "Conversations accepted by an agent.", |one| Some(one.answered)),
+    ("strowger_conversations_answered_in_target_total", "Conversations accepted within the threshold.", |one| Some(one.answered_in_target)),
+    ("strowger_conversations_abandoned_total", "Conversations abandoned in the queue.", |one| Some(one.abandoned)),
+    ("strowger_conversations_handled_total", "Accepted conversations that were closed.", |one| one.handled),
+    ("strowger_messages_received_total", "Inbound messages.", |one| one.messages_in),
+    ("strowger_messages_sent_total", "Outbound messages.", |one| one.messages_out),
+    ("strowger_sms_parts_total", "SMS parts accepted by the carrier.", |one| one.sms_parts),
+];
+
+#[rustfmt::skip]
+const ACCOUNTS: [Metric<AccountRow>; 2] = [
+    ("strowger_outbox_messages", "Messages waiting to be sent.", |row| Some(row.outbox)),
+    ("strowger_problem_messages", "Set-aside, failed and unknown messages not yet dismissed.", |row| Some(row.problems)),
+];
+
+/// Appends them. They are cluster-wide, so every node reports the same values.
+pub fn append(out: &mut String, state: &State, now: TimeMs) {
+    let mut queues = strowger_analytics::statistics::live(state, StatsGrouping::Channel, now);
+    for one in &mut queues {
+        add_retracted(state, one);
+    }
+    for (name, help, value) in QUEUES {
+        head(
+            out,
+            name,
+            if name.ends_with("_total") {
+                "counter"
+            } else {
+                "gauge"
+            },
+            help,
+        );
+        for (one, value) in queues.iter().filter_map(|one| Some((one, value(one)?))) {
+            let (channel, queue) = one.name.split_once(':').unwrap_or_default();
+            line(
+                out,
+                name,
+                &[
+                    ("tenant", one.tenant.as_str()),
+                    ("queue", queue),
+                    ("channel", channel),
+                ],
+                value,
+            );
+        }
+    }
+    for (name, help, value) in ACCOUNTS {
+        head(out, name, "gauge", help);
+        for row in state.accounts.values() {
+            line(
+                out,
+                name,
+                &[("account", row.id.as_str())],
+                value(row).unwrap_or(0),
+            );
+        }
+    }
+}
+
+/// Adds spam and merged duplicates back, because Prometheus takes a falling counter for a restart.
+fn add_retracted(state: &State, one: &mut CallStats) -> Option<()> {
+    let (channel, queue) = one.name.split_once(':')?;
+    let subject = Subject::ChannelQueue(Medium::from_name(channel)?, queue.into());
+    let key = (TenantId::from(one.tenant.as_str()), subject);
+    let retracted = state.figures.get(&key)?.retracted.as_ref()?;
+    one.offered += retracted.entered;
+    one.answered += retracted.answered;
+    one.answered_in_target += retracted.answered_in_target;
+    one.abandoned += retracted.abandoned;
+    *one.handled.as_mut()? += retracted.handled;
+    Some(())
+}

@@ -1,0 +1,207 @@
+//! Tests of the Prometheus exposition.
+
+use std::collections::BTreeSet;
+
+use strowger_cluster::commits::CommitStats;
+
+use super::*;
+
+fn trunk(state: &str) -> api::Trunk {
+    api::Trunk {
+        name: state.to_owned(),
+        state: state.to_owned(),
+        ..api::Trunk::default()
+    }
+}
+
+/// The metrics of an exchange that has one of everything.
+fn sample() -> String {
+    let figures = [api::CallStats {
+        tenant: "a\"b\\c\nd".to_owned(),
+        name: "main".to_owned(),
+        offered: 3,
+        answered: 2,
+        answered_wait_ms: 20_250,
+        waits: [(100, 1), (23_782, 1)]
+            .map(|(le_ms, count)| api::WaitBucket {
+                le_ms: Some(le_ms),
+                count,
+            })
+            .to_vec(),
+        waiting: 1,
+        ..api::CallStats::default()
+    }];
+    let cluster = ClusterStats {
+        term: 4,
+        applied: 99,
+        clock_offset_ms: -1_250,
+        commits: CommitStats {
+            classes: [3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 1],
+            sum_us: 9_012_345,
+        },
+        ..ClusterStats::default()
+    };
+    render(&MetricsSnapshot {
+        figures: &figures,
+        task_restarts: &[("blf".to_owned(), 0)],
+        trunks: &["up", "down", "unknown"].map(trunk),
+        alarms: &[api::Alarm {
+            severity: "warning".to_owned(),
+            ..api::Alarm::default()
+        }],
+        nodes: &BTreeMap::from([("up", 2), ("down", 1)]),
+        leads: true,
+        disk_free: Some(23),
+        ca_expires_ms: Some(24_000),
+        cases: &[CaseSumRow {
+            open: 19,
+            overdue: 2,
+            ..CaseSumRow::new("t".into(), "complaint".into())
+        }],
+        calls: 5,
+        registrations: 6,
+        cluster: &cluster,
+        rtp_ports: 7,
+        rtp_transcoded: 16,
+        media_load: 42,
+        rtp_in_kernel: 61,
+        ladder_bytes: 4_096,
+        call_actors: 10,
+        tasks: 11,
+        sip_messages: (8, 9),
+        dropped: &[("sip", "malformed", 1)],
+        refused: &[("too_fast", 12)],
+        logins_failed: 13,
+        banned_sources: 14,
+        scores: &[(
+            "trunk",
+            MosHistogram {
+                classes: [1, 0, 0, 0, 2, 4],
+                sum: 2_875,
+                packets: 1_750,
+                lost: 17,
+                jitter_us: 14_000,
+                round_trips: 3,
+                round_trips_us: 90_000,
+            },
+        )],
+        one_way_calls: 16,
+        phone_files: &[("password", 15)],
+        look_ups: &[LookupCounts {
+            name: "orders".to_owned(),
+            outcomes: [
+                ("found", 17),
+                ("unknown", 0),
+                ("kept", 18),
+                ("failed", 0),
+                ("spared", 0),
+            ],
+            took_ms: 1_250,
+        }],
+        forbidden: &BTreeMap::from([("board".to_owned(), 14)]),
+        event_readers: 0,
+        breaches: 0,
+        memory: Memory {
+            allocated: 21,
+            resident: 22,
+        },
+    })
+}
+
+#[test]
+fn labels_are_escaped_and_names_are_those_of_the_interface() {
+    let text = sample();
+    let wanted = [
+        "strowger_queue_offered_total{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 3\n",
+        "strowger_queue_answered_total{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 2\n",
+        "strowger_queue_waiting{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 1\n",
+        "strowger_queue_wait_seconds_bucket{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\",le=\"0.1\"} 1\n",
+        "strowger_queue_wait_seconds_bucket{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\",le=\"12.8\"} 1\n",
+        "strowger_queue_wait_seconds_bucket{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\",le=\"25.6\"} 2\n",
+        "strowger_queue_wait_seconds_bucket{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\",le=\"+Inf\"} 2\n",
+        "strowger_queue_wait_seconds_sum{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 20.25\n",
+        "strowger_queue_wait_seconds_count{tenant=\"a\\\"b\\\\c\\nd\",queue=\"main\"} 2\n",
+        "strowger_calls 5\n",
+        "strowger_registrations 6\n",
+        "strowger_raft_term 4\n",
+        "strowger_raft_applied 99\n",
+        "strowger_rtp_ports_in_use 7\n",
+        "strowger_rtp_transcoded_total 16\n",
+        "strowger_media_load_percent 42\n",
+        "strowger_rtp_in_kernel_total 61\n",
+        "strowger_ladder_memory_bytes 4096\n",
+        "strowger_call_actors 10\n",
+        "strowger_tasks 11\n",
+        "strowger_memory_allocated_bytes 21\n",
+        "strowger_memory_resident_bytes 22\n",
+        "strowger_sip_received_total 8\n",
+        "strowger_refused_total{cause=\"too_fast\"} 12\n",
+        "strowger_logins_failed_total 13\n",
+        "strowger_banned_sources 14\n",
+        "strowger_sound_mos_bucket{kind=\"trunk\",le=\"2.6\"} 1\n",
+        "strowger_sound_mos_bucket{kind=\"trunk\",le=\"4\"} 1\n",
+        "strowger_sound_mos_bucket{kind=\"trunk\",le=\"4.3\"} 3\n",
+        "strowger_sound_mos_bucket{kind=\"trunk\",le=\"+Inf\"} 7\n",
+        "strowger_sound_mos_sum{kind=\"trunk\"} 28.75\n",
+        "strowger_sound_mos_count{kind=\"trunk\"} 7\n",
+        "strowger_sound_packets_total{kind=\"trunk\"} 1750\n",
+        "strowger_sound_packets_lost_total{kind=\"trunk\"} 17\n",
+        "strowger_sound_jitter_seconds_sum{kind=\"trunk\"} 0.014\n",
+        "strowger_sound_jitter_seconds_count{kind=\"trunk\"} 7\n",
+        "strowger_sound_round_trip_seconds_sum{kind=\"trunk\"} 0.09\n",
+        "strowger_sound_round_trip_seconds_count{kind=\"trunk\"} 3\n",
+        "strowger_one_way_calls 16\n",
+        "strowger_clock_offset_seconds -1.25\n",
+        "strowger_commit_seconds_bucket{le=\"0.002\"} 3\n",
+        "strowger_commit_seconds_bucket{le=\"2\"} 5\n",
+        "strowger_commit_seconds_bucket{le=\"+Inf\"} 6\n",
+        "strowger_commit_seconds_sum 9.012\n",
+        "strowger_commit_seconds_count 6\n",
+        "strowger_phone_files_total{outcome=\"password\"} 15\n",
+        "strowger_look_ups_total{look_up=\"orders\",outcome=\"kept\"} 18\n",
+        "strowger_look_up_seconds_total{look_up=\"orders\"} 1.25\n",
+        "strowger_forbidden_total{token=\"board\"} 14\n",
+        "strowger_dropped_total{protocol=\"sip\",cause=\"malformed\"} 1\n",
+        "# TYPE strowger_queue_offered_total counter\n",
+        "strowger_alarms{severity=\"warning\"} 1\n",
+        "strowger_alarms{severity=\"critical\"} 0\n",
+        "strowger_nodes{state=\"down\"} 1\n",
+        "strowger_leader 1\n",
+        "strowger_trunk_up{trunk=\"up\"} 1\n",
+        "strowger_trunk_up{trunk=\"down\"} 0\n",
+        "strowger_disk_free_bytes 23\n",
+        "strowger_ca_expiry_timestamp_seconds 24\n",
+        "strowger_cases_open{kind=\"complaint\"} 19\n",
+        "strowger_cases_overdue{kind=\"complaint\"} 2\n",
+    ];
+    for line in wanted {
+        assert!(text.contains(line), "{line} in\n{text}");
+    }
+    assert!(!text.contains("strowger_trunk_up{trunk=\"unknown\"}"));
+}
+
+/// The metrics that a text names.
+fn named(text: &str) -> BTreeSet<&str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words.filter(|word| word.starts_with("strowger_")).collect()
+}
+
+#[test]
+fn alerts_and_dashboard_use_metrics_that_exist() {
+    let mut exported = sample();
+    append_backup_lag(&mut exported, 0);
+    reporting::append(&mut exported, &[]);
+    jobs::append(&mut exported, &Default::default());
+    channels::append(&mut exported, &Default::default(), Default::default());
+    let exported = named(&exported);
+    let files = [
+        include_str!("../../../../../packaging/dist/monitoring/alerts.yml"),
+        include_str!("../../../../../packaging/dist/monitoring/dashboard.json"),
+        include_str!("../../../../../docs/operators/monitoring.md"),
+    ];
+    for file in files {
+        let used = named(file);
+        let unknown: Vec<_> = used.difference(&exported).collect();
+        assert!(!used.is_empty() && unknown.is_empty(), "{unknown:?}");
+    }
+}

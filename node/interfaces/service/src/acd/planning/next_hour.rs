@@ -1,0 +1,83 @@
+//! The agents that each queue needs in the next hour. The board never waits for a forecast: it shows the last one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strowger_api as api;
+use strowger_model::limits::DAY_MS;
+use strowger_model::time::TimeMs;
+use strowger_supervisor::task;
+
+use super::Planner;
+use super::demand::{Effort, INTERVAL_MS};
+use crate::NodeContext;
+use crate::security::access_scope::AccessScope;
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// Agents by queue and interval.
+type Needs = BTreeMap<String, BTreeMap<TimeMs, u32>>;
+
+/// A node's cache of the need, refreshed each hour and after a site change while the board is read.
+#[derive(Default)]
+pub struct NextHour {
+    needs: Mutex<Needs>,
+    /// The hour and site version of the last refresh; locked while one runs.
+    refreshed: Arc<tokio::sync::Mutex<(u64, u64)>>,
+}
+
+impl NextHour {
+    /// Starts a refresh if one is due.
+    pub fn refresh(context: &Arc<NodeContext>) {
+        let version = context
+            .state
+            .read()
+            .first_site()
+            .map_or(0, |row| row.version);
+        let current = (context.now().0 / HOUR_MS, version);
+        let refreshed = Arc::clone(&context.boards.next_hour.refreshed).try_lock_owned();
+        let Some(mut refreshed) = refreshed.ok().filter(|last| **last != current) else {
+            return;
+        };
+        let context = Arc::clone(context);
+        task::spawn_blocking(move || {
+            *refreshed = current;
+            let needs =
+                Planner::new(&context, &AccessScope::Everything).map(|planner| planner.needs());
+            *context.boards.next_hour.needs.lock() = needs.unwrap_or_default();
+        });
+    }
+
+    /// Gives each queue its peak need within the next hour.
+    pub fn fill(&self, queues: &mut [api::BoardQueue], now: TimeMs) {
+        let needs = self.needs.lock();
+        for queue in queues {
+            let hour = needs
+                .get(&queue.name)
+                .into_iter()
+                .flat_map(|needs| needs.range(now.before(INTERVAL_MS - 1)..now.plus(HOUR_MS)));
+            queue.needed_next_hour = hour.map(|(_, agents)| u64::from(*agents)).max();
+        }
+    }
+}
+
+impl Planner<'_> {
+    fn needs(&self) -> Needs {
+        let period = (
+            strowger_analytics::statistics::day_start(self.now, &self.zone),
+            self.now.plus(DAY_MS),
+        );
+        let needs = self.queues.iter().filter_map(|queue| {
+            let demand = self
+                .demand(&BTreeSet::from([queue.clone()]), period, Effort::Quick)
+                .ok()?;
+            let agents = demand
+                .calls
+                .iter()
+                .filter_map(|(start, calls)| Some((*start, demand.required_agents(*calls)?)));
+            Some((queue.to_string(), agents.collect()))
+        });
+        needs.collect()
+    }
+}

@@ -1,0 +1,121 @@
+//! Billing periods of clients, and the CDRs that belong to them.
+
+pub mod terms;
+
+use jiff::tz::TimeZone;
+use strowger_analytics::statistics::StatsInterval;
+use strowger_model::call::cdr::CdrRow;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::ports::RowsRead;
+use strowger_model::statistics::statement::{BillingTerms, StatementEntry, StatementFigure};
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+/// A month of a client company.
+#[derive(Clone, Debug)]
+pub struct BillingMonth {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The client.
+    pub client: ClientName,
+    /// The version of the site in force.
+    pub version: u64,
+    /// The tenant's time zone.
+    pub zone: TimeZone,
+    /// The start.
+    pub from: TimeMs,
+    /// The end, exclusive.
+    pub to: TimeMs,
+}
+
+impl BillingMonth {
+    /// The month in which a time lies, by the clock of the tenant; `None` without a site.
+    pub fn containing(state: &State, client: &ClientName, at: TimeMs) -> Option<Self> {
+        let (tenant, site) = state.sites.iter().next()?;
+        let zone = strowger_analytics::statistics::tenant_zone(state, tenant);
+        let (from, to) =
+            strowger_analytics::statistics::period_bounds(at, StatsInterval::Month, &zone);
+        Some(Self {
+            tenant: tenant.clone(),
+            client: client.clone(),
+            version: site.version,
+            zone,
+            from,
+            to,
+        })
+    }
+
+    /// The month that a text such as `2026-11` means, or `now`.
+    pub fn parse(state: &State, client: &ClientName, text: &str, now: TimeMs) -> Option<Self> {
+        if text == "now" {
+            return Self::containing(state, client, now);
+        }
+        let (year, month) = text.split_once('-')?;
+        let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+        let is_month = year.len() == 4 && month.len() == 2 && is_number(year) && is_number(month);
+        let tenant = state.sites.keys().next().filter(|_| is_month)?;
+        let first = strowger_analytics::statistics::parse_time(
+            &format!("{text}-01"),
+            &strowger_analytics::statistics::tenant_zone(state, tenant),
+        )?;
+        Self::containing(state, client, first)
+    }
+
+    /// Its name, such as `2026-11`.
+    pub fn name(&self) -> String {
+        strowger_analytics::statistics::format_time(self.from, &self.zone, "%Y-%m")
+    }
+
+    /// The client company as people read it.
+    pub fn client_title(&self, state: &State) -> String {
+        let site = state.site(&self.tenant);
+        let spec = site.and_then(|site| site.clients.get(&self.client));
+        spec.map_or_else(|| self.client.to_string(), |spec| spec.title.clone())
+    }
+}
+
+/// The calls of a statement, or those that one of its figures counts.
+#[derive(Clone, Debug)]
+pub struct StatementCalls {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The client.
+    pub client: ClientName,
+    /// The calls ended then or later.
+    pub from: TimeMs,
+    /// They ended before this.
+    pub to: TimeMs,
+    /// The prices and targets that were in force.
+    pub terms: Vec<BillingTerms>,
+    figure: Option<StatementFigure>,
+}
+
+impl StatementCalls {
+    /// The calls of a month that `figure` counts, or all of them. Reads the versions of the site that were in
+    /// force in that month.
+    pub fn read(
+        rows: &dyn RowsRead,
+        month: &BillingMonth,
+        figure: Option<StatementFigure>,
+    ) -> Self {
+        Self {
+            tenant: month.tenant.clone(),
+            client: month.client.clone(),
+            from: month.from,
+            to: month.to,
+            terms: terms::read(rows, month),
+            figure,
+        }
+    }
+
+    /// True if a record is among them.
+    pub fn contains(&self, row: &CdrRow) -> bool {
+        let is_meant = row.client.as_ref() == Some(&self.client)
+            && (self.from..self.to).contains(&row.ended_at);
+        let terms = BillingTerms::effective_at(&self.terms, row.ended_at).filter(|_| is_meant);
+        terms.is_some_and(|terms| match self.figure {
+            None => true,
+            Some(figure) => StatementEntry::from_cdr(row, terms).counts_toward(figure),
+        })
+    }
+}

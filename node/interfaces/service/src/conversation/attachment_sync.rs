@@ -1,0 +1,264 @@
+//! Makes this node's attachment files match the rows: fetches missing ones, deletes orphans, and scrubs the rest daily.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::wake::WakeReader;
+use strowger_audio::recording::limits::SCRUB_PAUSE;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::ids::{AttachmentId, NodeId};
+use strowger_model::ports::Table;
+use strowger_platform::fault::code;
+use strowger_state::Wake;
+use strowger_supervisor::blocking;
+use tokio::time::{Instant, timeout_at};
+
+use crate::NodeContext;
+use crate::cluster::scrub::{INTERVAL, START_DELAY};
+
+/// How often pending retries and deletions are checked, and the first retry delay.
+const TICK: Duration = Duration::from_secs(1);
+/// The retry delay doubles up to this.
+const RETRY_MAX: Duration = Duration::from_secs(60);
+/// A backlog raises the alarm after this time, and updates it at this interval.
+const ALARM_DELAY: Duration = Duration::from_secs(5);
+/// How long an orphan waits for the continuous backup, which needs it for a point in time before its deletion.
+const ARCHIVE_WAIT: Duration = Duration::from_secs(300);
+/// Paces the scrub to 5 MB/s.
+const SCRUB_BYTES_PER_MS: u64 = 5_000;
+/// Lost attachments that the alarm names.
+const NAMED_MAX: usize = 3;
+
+/// Runs on every node.
+pub async fn run(context: Arc<NodeContext>, mut wakes: WakeReader) {
+    let now = Instant::now();
+    let mut sync = AttachmentSync {
+        context,
+        queue: BTreeSet::new(),
+        failed: BTreeSet::new(),
+        lost: BTreeSet::new(),
+        last_error: None,
+        retry_at: now,
+        retry_delay: TICK,
+        alarm_at: None,
+        orphans: VecDeque::new(),
+        scrub_at: now + START_DELAY,
+        scrub_cursor: None,
+    };
+    let mut woken = BTreeSet::from([Wake::All]);
+    loop {
+        if woken.contains(&Wake::All) {
+            sync.rescan().await;
+        }
+        for wake in woken {
+            if let Wake::Attachment(id) = wake {
+                sync.context.cluster.wait_applied(id.index()).await;
+                sync.enqueue(id).await;
+            }
+        }
+        sync.step().await;
+        sync.report();
+        woken = timeout_at(sync.next_step_at(), wakes.next())
+            .await
+            .unwrap_or_default();
+    }
+}
+
+struct AttachmentSync {
+    context: Arc<NodeContext>,
+    /// Files to verify or fetch, newest first.
+    queue: BTreeSet<AttachmentId>,
+    /// Files whose last fetch failed.
+    failed: BTreeSet<AttachmentId>,
+    /// Those of them that no node has.
+    lost: BTreeSet<AttachmentId>,
+    last_error: Option<String>,
+    retry_at: Instant,
+    retry_delay: Duration,
+    alarm_at: Option<Instant>,
+    orphans: VecDeque<Orphan>,
+    scrub_at: Instant,
+    scrub_cursor: Option<Vec<u8>>,
+}
+
+#[derive(Clone, Copy)]
+struct Orphan {
+    id: AttachmentId,
+    /// Its deletion is at or before this log index.
+    index: u64,
+    since: Instant,
+}
+
+impl AttachmentSync {
+    /// Compares all rows with the directory, by name and size.
+    async fn rescan(&mut self) {
+        let scan = self
+            .context
+            .attachments
+            .on_disk(|own| (own.missing(), own.orphans()));
+        let (missing, orphans) = scan.await;
+        self.queue.extend(missing);
+        match orphans {
+            Ok(ids) => ids.into_iter().for_each(|id| self.add_orphan(id)),
+            Err(why) => tracing::warn!(%why, "cannot list attachments"),
+        }
+    }
+
+    /// Deletions bypass the queue, which can be hours long on a new node.
+    async fn enqueue(&mut self, id: AttachmentId) {
+        if self
+            .context
+            .attachments
+            .on_disk(move |own| own.is_deleted(id))
+            .await
+        {
+            self.add_orphan(id);
+        } else {
+            self.queue.insert(id);
+        }
+    }
+
+    fn add_orphan(&mut self, id: AttachmentId) {
+        self.forget_failure(id);
+        let index = self.context.state.read().meta.index;
+        self.orphans.push_back(Orphan {
+            id,
+            index,
+            since: Instant::now(),
+        });
+    }
+
+    fn forget_failure(&mut self, id: AttachmentId) {
+        self.failed.remove(&id);
+        self.lost.remove(&id);
+        if self.failed.is_empty() {
+            (self.last_error, self.retry_delay) = (None, TICK);
+        }
+    }
+
+    async fn step(&mut self) {
+        self.delete_orphans().await;
+        let now = Instant::now();
+        if let Some(id) = self.queue.pop_last() {
+            let rows = self.context.cluster.rows();
+            let row = blocking(move || rows.get(Table::Attachment, &id.0.to_be_bytes())).await;
+            match row.as_deref().and_then(AttachmentFile::from_row) {
+                Some(file) => self.ensure_replica(file).await,
+                None => self.forget_failure(id),
+            }
+        } else if !self.failed.is_empty() && now >= self.retry_at {
+            self.queue.clone_from(&self.failed);
+            self.retry_delay = RETRY_MAX.min(self.retry_delay * 2);
+        } else if now >= self.scrub_at {
+            self.scrub_next().await;
+        }
+    }
+
+    fn next_step_at(&self) -> Instant {
+        if !self.queue.is_empty() {
+            Instant::now()
+        } else if self.failed.is_empty() && self.orphans.is_empty() {
+            self.scrub_at
+        } else {
+            self.scrub_at.min(Instant::now() + TICK)
+        }
+    }
+
+    async fn ensure_replica(&mut self, file: AttachmentFile) {
+        let Err(fault) = self.context.attachments.ensure_replica(file).await else {
+            return self.forget_failure(file.id);
+        };
+        self.failed.insert(file.id);
+        self.retry_at = Instant::now() + self.retry_delay;
+        if fault.code == code::ATTACHMENT_LOST {
+            self.lost.insert(file.id);
+        } else {
+            self.last_error = Some(fault.what);
+        }
+    }
+
+    async fn delete_orphans(&mut self) {
+        let archived = self
+            .context
+            .continuous_backup
+            .borrow()
+            .as_ref()
+            .map_or(u64::MAX, |progress| progress.index);
+        while let Some(Orphan { id, index, since }) = self.orphans.front().copied()
+            && (index <= archived || since.elapsed() >= ARCHIVE_WAIT)
+        {
+            self.orphans.pop_front();
+            // The daily rescan retries it, and an erasure is not confirmed meanwhile.
+            if let Err(why) = self
+                .context
+                .attachments
+                .on_disk(move |own| own.collect(id))
+                .await
+            {
+                tracing::warn!(%id, %why, "cannot delete attachment");
+            }
+        }
+    }
+
+    async fn scrub_next(&mut self) {
+        let (rows, after) = (self.context.cluster.rows(), self.scrub_cursor.take());
+        let next = blocking(move || rows.scan(Table::Attachment, &[], after.as_deref(), 1).pop());
+        let Some((key, row)) = next.await else {
+            self.scrub_at = Instant::now() + INTERVAL;
+            return self.rescan().await;
+        };
+        let mut pause = SCRUB_PAUSE;
+        if let Some(file) = AttachmentFile::from_row(&row) {
+            self.ensure_replica(file).await;
+            pause = pause.max(Duration::from_millis(file.bytes / SCRUB_BYTES_PER_MS));
+        }
+        (self.scrub_cursor, self.scrub_at) = (Some(key), Instant::now() + pause);
+    }
+
+    /// The delay also hides a file that other nodes have deleted just before this one applies the deletion.
+    fn report(&mut self) {
+        let now = Instant::now();
+        let has_backlog = !self.queue.is_empty() || !self.failed.is_empty();
+        if has_backlog && now < *self.alarm_at.get_or_insert(now + ALARM_DELAY) {
+            return;
+        }
+        self.alarm_at = None;
+        let (alarms, node) = (
+            &self.context.conditions,
+            NodeId(self.context.cluster.node()).to_string(),
+        );
+        match self.queue.union(&self.failed).count() - self.lost.len() {
+            0 => alarms.clear(code::ATTACHMENTS_PENDING, &node),
+            pending => {
+                let cause = self
+                    .last_error
+                    .as_deref()
+                    .unwrap_or("replication is in progress");
+                let what = format!("attachments missing on {node}: {pending}; {cause}");
+                let next = "keep the other nodes running until this clears, and check the disk";
+                alarms.warning(code::ATTACHMENTS_PENDING, &node, what, next);
+            }
+        }
+        if self.lost.is_empty() {
+            return alarms.clear(code::ATTACHMENT_LOST, "");
+        }
+        let named: Vec<String> = self
+            .lost
+            .iter()
+            .take(NAMED_MAX)
+            .map(ToString::to_string)
+            .collect();
+        let what = format!(
+            "attachments without an intact replica: {} ({})",
+            self.lost.len(),
+            named.join(", ")
+        );
+        alarms.warning(
+            code::ATTACHMENT_LOST,
+            "",
+            what,
+            "copy them back; see `strowger explain SW1177`",
+        );
+    }
+}

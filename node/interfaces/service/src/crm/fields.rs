@@ -1,0 +1,232 @@
+//! Turns the values of fields, as people write them, into the form in which they are kept: numbers with a comma or a
+//! point, dates in the order of the country, yes and no in several languages.
+//!
+//! This happens before a command is proposed, so that the state machine sees only the result. The form itself is
+//! checked by [`FieldType::parse`]. Pure functions of the site.
+
+use std::collections::BTreeMap;
+
+use strowger_dialplan::{numbering, phone};
+use strowger_formats::table::{CellFormat, Locale, cell};
+use strowger_model::crm::field::{self, Decimal};
+use strowger_model::crm::{FieldSpec, FieldType};
+use strowger_model::site::Site;
+
+/// Letters of a wrong value that are told.
+const TOLD: usize = 40;
+
+/// The texts of a customer or record as they are kept. Those that are as `before` stay, even if the site has given
+/// their field another form since. Declared fields that are empty are left out.
+///
+/// # Errors
+/// The first value that does not fit, in words.
+pub fn normalise_fields(
+    site: &Site,
+    fields: &[FieldSpec],
+    before: &BTreeMap<String, String>,
+    written: BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, String> {
+    let mut kept = BTreeMap::new();
+    for (name, text) in written {
+        let declared = field::find_spec(fields, &name);
+        let declared = declared.filter(|_| before.get(&name) != Some(&text));
+        match declared {
+            None => {
+                kept.insert(name, text);
+            }
+            Some(_) if text.trim().is_empty() => {}
+            Some(field) => {
+                let text = normalise_value(site, &field.form, &text);
+                let text = text.map_err(|why| format!("{}: {why}", field.title))?;
+                kept.insert(name, text);
+            }
+        }
+    }
+    Ok(kept)
+}
+
+/// A value in the form in which it is kept.
+///
+/// # Errors
+/// Why it is none, in words.
+pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<String, String> {
+    let text = text.trim();
+    let kept = match form {
+        FieldType::Text => Some(text.to_owned()),
+        FieldType::Number => decimal(site, CellFormat::Number, text),
+        FieldType::Money => decimal(site, CellFormat::Money, text),
+        FieldType::Date => locale(site)
+            .normalize(CellFormat::Date, text)
+            .map(|date| date.chars().take_while(|char| *char != ' ').collect()),
+        FieldType::Yes => {
+            cell::parse_bool(text).map(|is_set| if is_set { "yes" } else { "no" }.to_owned())
+        }
+        FieldType::Choice(words) => {
+            let wanted = text.to_lowercase();
+            let same = words.iter().find(|word| word.as_str() == text);
+            let like = || words.iter().find(|word| word.to_lowercase() == wanted);
+            same.or_else(like).cloned()
+        }
+        FieldType::Phone => phone::parse(&site.numbering, text)
+            .ok()
+            .map(|number| number.to_string()),
+        FieldType::Email => text.rsplit_once('@').map(|(user, domain)| {
+            let domain = domain.to_ascii_lowercase();
+            format!("{user}@{domain}")
+        }),
+        FieldType::Link(_) => {
+            let fits = text.len() <= strowger_model::limits::CUSTOMER_ID_BYTES;
+            Some(text.to_owned()).filter(|_| fits && !text.contains(char::is_control))
+        }
+    };
+    let kept = kept.filter(|kept| form.parse(kept).is_some());
+    kept.ok_or_else(|| {
+        let told: String = text.chars().take(TOLD).collect();
+        let wanted = match form {
+            FieldType::Phone => {
+                let example = numbering::example(&site.numbering);
+                format!("a phone number such as {example}")
+            }
+            form => form.expected_format(),
+        };
+        format!("\"{told}\" is not {wanted}")
+    })
+}
+
+/// The site's conventions for dates and numbers.
+pub fn locale(site: &Site) -> Locale {
+    Locale {
+        country: site.numbering.country.clone(),
+        timezone: site.timezone.clone(),
+    }
+}
+
+fn decimal(site: &Site, form: CellFormat, text: &str) -> Option<String> {
+    let number = locale(site).normalize(form, text)?;
+    let digits = number.trim_start_matches('-');
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    Some(Decimal::from_digits(number.starts_with('-'), whole, fraction)?.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn site(country: &str, zone: &str) -> Site {
+        let mut site = Site {
+            timezone: zone.to_owned(),
+            ..Site::default()
+        };
+        site.numbering.country = country.to_owned();
+        site.numbering.trunk_prefix = "0".to_owned();
+        site.numbering.international_prefix = "00".to_owned();
+        site
+    }
+
+    #[test]
+    fn numbers_are_read_as_the_country_writes_them() {
+        let (german, chinese) = (site("49", "Europe/Berlin"), site("86", "Asia/Shanghai"));
+        for (text, in_germany, in_china) in [
+            ("12", Some("12"), Some("12")),
+            ("1.299,90", Some("1299.9"), Some("1299.9")),
+            ("1,299.90", Some("1299.9"), Some("1299.9")),
+            ("1 299,9", Some("1299.9"), Some("1299.9")),
+            ("1'299.90", Some("1299.9"), Some("1299.9")),
+            ("1.234", Some("1234"), Some("1.2340")),
+            ("1,234", Some("1.2340"), Some("1234")),
+            ("1.2340", Some("1.2340"), Some("1.2340")),
+            ("0.125", Some("0.125"), Some("0.125")),
+            ("1.234.567", Some("1234567"), Some("1234567")),
+            ("-0,5", Some("-0.5"), Some("-0.5")),
+            (",5", Some("0.5"), Some("0.5")),
+            ("1.2.3", None, None),
+            ("12 pieces", None, None),
+            (".", None, None),
+        ] {
+            for (site, wanted) in [(&german, in_germany), (&chinese, in_china)] {
+                let kept = normalise_value(site, &FieldType::Number, text).ok();
+                assert_eq!(kept.as_deref(), wanted, "{text} at {}", site.timezone);
+            }
+        }
+    }
+
+    #[test]
+    fn numbers_of_programs_mean_the_same_everywhere() {
+        for site in [site("49", "Europe/Berlin"), site("86", "Asia/Shanghai")] {
+            for (number, wanted) in [("1.234", "1.2340"), ("12.5", "12.5"), ("1234", "1234")] {
+                let kept = normalise_value(
+                    &site,
+                    &FieldType::Number,
+                    &strowger_formats::table::number::canonical(number),
+                );
+                assert_eq!(kept.as_deref(), Ok(wanted), "at {}", site.timezone);
+            }
+        }
+    }
+
+    #[test]
+    fn values_are_kept_in_one_form() {
+        let here = site("49", "Europe/Berlin");
+        let words = FieldType::Choice(vec!["North".to_owned(), "south".to_owned()]);
+        for (form, text, wanted) in [
+            (&FieldType::Money, "1.299,00 €", Some("1299")),
+            (&FieldType::Money, "EUR -12,50", Some("-12.5")),
+            (&FieldType::Money, "Fr. 12.50", Some("12.5")),
+            (&FieldType::Money, "12,-", Some("12")),
+            (&FieldType::Money, "(12,50 €)", Some("-12.5")),
+            (&FieldType::Money, "12,50-", Some("-12.5")),
+            (&FieldType::Money, "Dez 50", None),
+            (&FieldType::Money, ",50 €", Some("0.5")),
+            (&FieldType::Money, "12 per month", None),
+            (&FieldType::Date, "22.11.2026", Some("2026-11-22")),
+            (&FieldType::Date, "2. 1. 2026", Some("2026-01-02")),
+            (&FieldType::Date, "2026年11月22日", Some("2026-11-22")),
+            (&FieldType::Date, "2026/1/2 10:30", Some("2026-01-02")),
+            (&FieldType::Date, "1/2/2026", Some("2026-02-01")),
+            (&FieldType::Date, "22.11.26", Some("2026-11-22")),
+            (&FieldType::Date, "31.02.2026", None),
+            (&FieldType::Yes, "Ja", Some("yes")),
+            (&FieldType::Yes, "否", Some("no")),
+            (&FieldType::Yes, "perhaps", None),
+            (&words, "NORTH", Some("North")),
+            (&words, "east", None),
+            (&FieldType::Phone, "030 123456", Some("+4930123456")),
+            (&FieldType::Phone, "soon", None),
+            (
+                &FieldType::Email,
+                " li@Example.COM ",
+                Some("li@example.com"),
+            ),
+            (&FieldType::Email, "li", None),
+        ] {
+            let kept = normalise_value(&here, form, text);
+            assert_eq!(kept.as_deref().ok(), wanted, "{text}: {kept:?}");
+        }
+        let american = site("1", "America/New_York");
+        let date = normalise_value(&american, &FieldType::Date, "1/2/2026");
+        assert_eq!(date.as_deref(), Ok("2026-01-02"));
+    }
+
+    #[test]
+    fn old_values_stay_and_empty_ones_go() {
+        let fields = [
+            FieldSpec::new("age", "Age", FieldType::Number),
+            FieldSpec::new("price", "Price", FieldType::Money),
+        ];
+        let texts = |all: &[(&str, &str)]| -> BTreeMap<String, String> {
+            let all = all.iter();
+            all.map(|(name, text)| ((*name).to_owned(), (*text).to_owned()))
+                .collect()
+        };
+        let site = site("86", "Asia/Shanghai");
+        let before = texts(&[("age", "old")]);
+        let written = texts(&[("age", "old"), ("price", " "), ("note", "any")]);
+        let kept_now = normalise_fields(&site, &fields, &before, written);
+        assert_eq!(kept_now, Ok(texts(&[("age", "old"), ("note", "any")])));
+        let why = normalise_fields(&site, &fields, &before, texts(&[("age", "young")]));
+        assert_eq!(
+            why,
+            Err("Age: \"young\" is not a number such as 12.5".to_owned())
+        );
+    }
+}

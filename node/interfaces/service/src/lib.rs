@@ -1,0 +1,482 @@
+//! The application layer that HTTP routes and background jobs share: the [`NodeContext`], authorisation, commits,
+//! and the views that turn state into API objects.
+
+pub mod acd;
+pub mod call;
+pub mod clients;
+pub mod cluster;
+pub mod commit;
+pub mod conversation;
+pub mod crm;
+pub mod desktop;
+pub mod error;
+pub mod filters;
+pub mod idempotency;
+pub mod limits;
+pub mod named;
+pub mod operations;
+pub mod outbound;
+pub mod pbx;
+pub mod reader;
+pub mod recording;
+pub mod response_cache;
+pub mod reverse_scan;
+pub mod search;
+pub mod security;
+pub mod site;
+pub mod statistics;
+pub mod view;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use async_trait::async_trait;
+use strowger_actors::command_client::CommandClient;
+use strowger_actors::hint::Hint;
+use strowger_actors::host::ActorHost;
+use strowger_actors::placement::ActorId;
+use strowger_analytics::Analytics;
+use strowger_analytics::statistics::mos::MosHistogram;
+use strowger_analytics::statistics::rolling::RollingStats;
+use strowger_audio::recording::attachments::Attachments;
+use strowger_audio::recording::catalog::Catalog;
+use strowger_audio::speech::tts::TtsEngine;
+use strowger_cluster::Cluster;
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::ids::{BlobId, LegId, NodeId, RecordingId, TenantId, TenantKey, TrunkName};
+use strowger_model::site::Site;
+use strowger_model::time::TimeMs;
+use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::blobs::Blobs;
+use strowger_platform::certificate::Certificates;
+use strowger_platform::continuous_backup::Progress;
+use strowger_platform::http_client::Credential;
+use strowger_platform::lookup::Lookups;
+use strowger_platform::object_store::Archive;
+use strowger_platform::secrets::Vault;
+use strowger_sip::ladder::TracedMessage;
+use strowger_state::lead_preview::ImportLeads;
+use strowger_state::{SharedState, State};
+use strowger_supervisor::task;
+use tokio_util::sync::CancellationToken;
+
+use crate::pbx::provisioning::ProvisioningServer;
+
+/// The rest of the node, as the interface sees it.
+#[async_trait]
+pub trait NodeFacade: Send + Sync + 'static {
+    /// The engine's rule for lead imports, which previews run.
+    fn import_leads(&self) -> ImportLeads;
+    /// True once SIP is served on every service address this node holds.
+    fn serves_sip(&self) -> bool;
+    /// RTP port pairs in use.
+    fn rtp_ports_in_use(&self) -> u64;
+    /// RTP packets that the kernel has relayed since start.
+    fn rtp_in_kernel(&self) -> u64 {
+        0
+    }
+    /// CPU load of the busiest media thread, in percent.
+    fn media_load(&self) -> u64 {
+        0
+    }
+    /// RTP packets transcoded between G.711, G.722 and Opus since start.
+    fn rtp_transcoded(&self) -> u64 {
+        0
+    }
+    /// The actors of this node.
+    fn actors(&self) -> Option<&Arc<ActorHost>> {
+        None
+    }
+    /// Live call actors.
+    fn call_actors(&self) -> u64;
+    /// Tasks of signalling and calls. Those of requests run elsewhere and are not counted here.
+    fn tasks(&self) -> u64 {
+        0
+    }
+    /// SIP messages received and sent since start.
+    fn sip_messages(&self) -> (u64, u64);
+    /// The SIP messages of these legs that this node has sent and received itself.
+    fn sip_trace(&self, threads: &[String]) -> Vec<TracedMessage> {
+        let _ = threads;
+        Vec::new()
+    }
+    /// The memory that all kept SIP messages take, in bytes.
+    fn sip_trace_bytes(&self) -> u64 {
+        0
+    }
+    /// Forgets the SIP messages of calls if `is_written` is true for the text of one of them.
+    fn purge_sip_traces(&self, is_written: &dyn Fn(&str) -> bool) {
+        let _ = is_written;
+    }
+    /// Messages dropped since start, by cause: SIP first, then RTP.
+    fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
+
+    /// The node's data folder. It has the files that operators' commands need to reach the cluster.
+    fn data_dir(&self) -> Option<PathBuf> {
+        None
+    }
+
+    /// Speaks texts.
+    fn tts(&self) -> Arc<TtsEngine>;
+
+    /// True while the disks of this node and of a majority have room for new work.
+    fn has_disk_space(&self) -> bool {
+        true
+    }
+
+    /// After a start, waits a moment until this node has reported its networks.
+    async fn wait_networks_reported(&self) {}
+
+    /// The first of these addresses at which another machine answers, and its hardware address.
+    async fn find_address_conflict(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
+        let _ = addresses;
+        None
+    }
+
+    /// The addresses for which the host in a SIP URI stands now, as this node knows them.
+    fn resolved_addresses(&self, uri: &str) -> Vec<String> {
+        let _ = uri;
+        Vec::new()
+    }
+
+    /// A warning for each trunk of this site that no service address reaches from this node.
+    fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
+        let _ = site;
+        BTreeMap::new()
+    }
+
+    /// The service address that a trunk registers, if that depends on this node's routes.
+    fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
+        let _ = trunk;
+        None
+    }
+
+    /// The forwards that the router in front of this site needs, in words.
+    fn port_forwards(&self, site: &Site) -> Vec<String> {
+        let _ = site;
+        Vec::new()
+    }
+
+    /// Refused calls of strangers since start, by cause.
+    fn rejected_guest_calls(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+    /// Logins that failed since start.
+    fn logins_failed(&self) -> u64 {
+        0
+    }
+    /// Sources that all nodes hold back, after wrong passwords or a search for accounts.
+    fn banned_sources(&self) -> u64 {
+        0
+    }
+
+    /// How the legs of live calls sound, those of other nodes included.
+    fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
+        HashMap::new()
+    }
+    /// Scores of five seconds of sound each since start, by kind of far end.
+    fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {
+        Vec::new()
+    }
+    /// Live calls here with sound in one direction only.
+    fn one_way_calls(&self) -> u64 {
+        0
+    }
+
+    /// True if this node has found that no node has the audio of a call recording.
+    fn is_audio_lost(&self, _id: RecordingId) -> bool {
+        false
+    }
+
+    /// How many recordings of calls have lost their sound, and which messages and greetings in mailboxes.
+    fn lost_audio(&self) -> (u64, BTreeSet<RecordingId>) {
+        (0, BTreeSet::new())
+    }
+
+    /// Answers what flows look up.
+    fn lookups(&self) -> Option<Arc<Lookups>> {
+        None
+    }
+}
+
+/// Shared by all requests.
+pub struct NodeContext {
+    /// Agreement and storage.
+    pub cluster: Cluster,
+    /// Proposes commands.
+    pub commands: CommandClient,
+    /// The replicated state.
+    pub state: SharedState,
+    /// The reporting database and search index.
+    pub analytics: Arc<Analytics>,
+    /// Keys and credentials.
+    pub vault: Arc<Vault>,
+    /// Sound files.
+    pub blobs: Arc<Blobs>,
+    /// The content of attachments.
+    pub attachments: Attachments,
+    /// The rest of the node.
+    pub gauges: Arc<dyn NodeFacade>,
+    /// The conditions of this node.
+    pub conditions: NodeAlarms,
+    /// The certificates that this node serves.
+    pub certificates: Certificates,
+    /// Set when the node shuts down: it is not ready any more.
+    pub ending: AtomicBool,
+    /// Set if the node file names no mail server.
+    pub without_mail: AtomicBool,
+    /// Cancelled to end event readers and the listener.
+    pub stop: CancellationToken,
+    /// Backups are taken one at a time.
+    pub backups: Arc<tokio::sync::Semaphore>,
+    /// The progress of continuous backup; `None` unless the node file configures it.
+    pub continuous_backup: tokio::sync::watch::Sender<Option<Progress>>,
+    /// Files with all data of a person are written a few at a time.
+    pub person_files: Arc<tokio::sync::Semaphore>,
+    /// Imports run one at a time.
+    pub imports: tokio::sync::Semaphore,
+    /// Limits concurrent SQL queries.
+    pub query_slots: crate::statistics::sql::QuerySlots,
+    /// The readers of events that are connected.
+    pub readers: crate::operations::event_readers::EventSubscribers,
+    /// The newest events, shared by those streams.
+    pub event_tail: crate::operations::event_readers::EventTail,
+    /// Subscriptions to conversations, inboxes and outboxes.
+    pub conversations: crate::conversation::Subscriptions,
+    /// The broken invariants that the last check of the state found, as texts.
+    pub broken: parking_lot::Mutex<Vec<String>>,
+    /// Checks since the start that found a broken invariant.
+    pub breaches: AtomicU64,
+    /// Requests that were refused for want of rights.
+    pub forbidden: crate::security::principal::ForbiddenCounts,
+    /// How many commands each token may still give.
+    pub allowance: crate::security::rate_limit::TokenRateLimiter,
+    /// The limits of web chat visitors.
+    pub chat: crate::conversation::chat_limits::ChatLimits,
+    /// Who is connected or typing in web chat.
+    pub presence: crate::conversation::presence::Presence,
+    /// Login rate limits and the identity provider.
+    pub logins: crate::security::login::Logins,
+    /// Recordings that somebody has begun to hear lately.
+    pub heard: crate::recording::playback_audit::PlaybackAudit,
+    /// Texts that agents type now.
+    pub notes: crate::desktop::notes::DraftDebouncer,
+    /// The files of phones that set themselves up.
+    pub phone_files: ProvisioningServer,
+    /// Phones in the pages of agents.
+    pub page_phones: crate::desktop::softphone::SoftphonePorts,
+    /// Where the next `queue_log` export resumes reading agent events.
+    pub queue_members: parking_lot::Mutex<crate::statistics::queue_log::MemberCheckpoint>,
+    /// Since when each alarm exists.
+    pub open_alarms: crate::operations::open_alarms::OpenAlarms,
+    /// Nodes that were admitted and have not started.
+    pub newcomers: crate::operations::open_alarms::UnstartedNodes,
+    /// When a majority was reached last.
+    pub reached: crate::cluster::quorum::LastQuorum,
+    /// The last sign of life of signalling and calls.
+    pub sign_of_life: crate::cluster::liveness::SignallingLiveness,
+    /// The counts of the past that the board needs.
+    pub recent: RollingStats,
+    /// The boards made last.
+    pub boards: crate::acd::board_cache::BoardCache,
+    /// The usual questions of the site.
+    pub questions: crate::desktop::faq_cache::FaqCache,
+    /// The archive of recordings, if the node file has one.
+    pub archive: OnceLock<Arc<Archive>>,
+}
+
+/// The tenant of all commands. So far there is only one.
+pub fn tenant(state: &State) -> Option<TenantId> {
+    state.sites.keys().next().cloned()
+}
+
+impl NodeContext {
+    /// Spawns a supervised task on the current runtime, until the node stops.
+    pub fn spawn<F>(self: &Arc<Self>, name: &str, start: impl Fn(Arc<Self>) -> F + Send + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let context = Arc::clone(self);
+        self.spawn_erased(
+            name,
+            Box::new(move || Box::pin(start(Arc::clone(&context)))),
+        );
+    }
+
+    fn spawn_erased(
+        &self,
+        name: &str,
+        start: Box<dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>,
+    ) {
+        let task = strowger_supervisor::run(name.to_owned(), start);
+        task::spawn(self.stop.clone().run_until_cancelled_owned(task));
+    }
+
+    /// Sleeps until the replicated state meets a condition.
+    pub async fn until(&self, condition: impl Fn(&State) -> bool) {
+        self.cluster
+            .wait_until(|| condition(&self.state.read()))
+            .await;
+    }
+
+    /// The source of HTTP credentials for an integration such as `webhook:shop`.
+    pub fn credential(&self, tenant: &TenantId, integration: String) -> Credential {
+        Credential {
+            cluster: self.cluster.clone(),
+            state: self.state.clone(),
+            vault: Arc::clone(&self.vault),
+            tenant: tenant.clone(),
+            integration,
+        }
+    }
+
+    /// Sleeps until a site uses a feature.
+    pub async fn until_configured(&self, uses: impl Fn(&Site) -> bool) {
+        self.until(|state| state.sites.values().any(|row| uses(&row.site)))
+            .await;
+    }
+
+    /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
+    pub fn report_desktop_open(&self, scope: &crate::security::access_scope::AccessScope) {
+        let tenant = tenant(&self.state.read());
+        if let (
+            crate::security::access_scope::AccessScope::Agent(agent, _),
+            Some(tenant),
+            Some(host),
+        ) = (scope, tenant, self.gauges.actors())
+        {
+            host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
+        }
+    }
+
+    /// The recordings of the cluster, including archived ones.
+    pub fn recordings(&self) -> Catalog {
+        Catalog::new(&self.cluster, &self.vault).with_archive(self.archive.get().cloned())
+    }
+
+    /// The interface of a node, not yet listening.
+    pub fn new(
+        cluster: Cluster,
+        state: SharedState,
+        vault: Arc<Vault>,
+        blobs: Arc<Blobs>,
+        gauges: Arc<dyn NodeFacade>,
+        conditions: NodeAlarms,
+        certificates: Certificates,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            recent: RollingStats(
+                gauges
+                    .actors()
+                    .map(|host| host.context.windows.clone())
+                    .unwrap_or_default(),
+            ),
+            attachments: Attachments::new(&cluster, blobs.store().data_dir()),
+            analytics: Analytics::new(&cluster, &state),
+            commands: CommandClient::new(Arc::new(cluster.clone())).gated_by(state.clone()),
+            cluster,
+            state,
+            vault,
+            blobs,
+            gauges,
+            conditions,
+            certificates,
+            archive: OnceLock::new(),
+            ending: AtomicBool::new(false),
+            without_mail: AtomicBool::new(false),
+            stop: CancellationToken::new(),
+            backups: Arc::new(tokio::sync::Semaphore::new(1)),
+            continuous_backup: tokio::sync::watch::Sender::new(None),
+            person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
+            imports: tokio::sync::Semaphore::new(1),
+            query_slots: crate::statistics::sql::QuerySlots::default(),
+            readers: crate::operations::event_readers::EventSubscribers::default(),
+            event_tail: crate::operations::event_readers::EventTail::default(),
+            conversations: crate::conversation::Subscriptions::default(),
+            broken: parking_lot::Mutex::default(),
+            breaches: AtomicU64::new(0),
+            forbidden: crate::security::principal::ForbiddenCounts::default(),
+            allowance: crate::security::rate_limit::TokenRateLimiter::default(),
+            chat: crate::conversation::chat_limits::ChatLimits::default(),
+            presence: crate::conversation::presence::Presence::default(),
+            logins: crate::security::login::Logins::default(),
+            heard: crate::recording::playback_audit::PlaybackAudit::default(),
+            notes: crate::desktop::notes::DraftDebouncer::default(),
+            phone_files: ProvisioningServer::default(),
+            page_phones: crate::desktop::softphone::SoftphonePorts::default(),
+            queue_members: parking_lot::Mutex::default(),
+            open_alarms: crate::operations::open_alarms::OpenAlarms::default(),
+            newcomers: crate::operations::open_alarms::UnstartedNodes::default(),
+            reached: crate::cluster::quorum::LastQuorum::default(),
+            sign_of_life: crate::cluster::liveness::SignallingLiveness::default(),
+            boards: crate::acd::board_cache::BoardCache::default(),
+            questions: crate::desktop::faq_cache::FaqCache::default(),
+        })
+    }
+
+    /// Why this node is not ready; empty when it is.
+    pub fn unready_reasons(&self) -> Vec<String> {
+        if let Some(why) = self.sign_of_life.describe_stall() {
+            // The other checks may wait for the same lock as the calls.
+            return vec![why];
+        }
+        if let Some(state) = self.cluster.unavailable() {
+            return vec![state.to_string()];
+        }
+        let figures = self.cluster.stats();
+        let behind = figures.last_log.saturating_sub(figures.applied);
+        let checks = [
+            (self.ending.load(Ordering::Relaxed), "shutting down"),
+            (!self.has_quorum(), "no quorum"),
+            (behind > limits::READY_LAG_MAX, "lagging behind the leader"),
+            (!self.gauges.serves_sip(), "SIP is not ready yet"),
+        ];
+        let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
+        let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
+        why.extend(crate::view::cluster::hosts::not_serving_reasons(
+            &self.state.read(),
+            NodeId(self.cluster.node()),
+        ));
+        why
+    }
+
+    /// True if this node takes part in the cluster, but its machine cannot serve: it lacks disk space, or the rights
+    /// or the network for its service addresses.
+    pub fn has_host_problem(&self) -> bool {
+        let own = NodeId(self.cluster.node());
+        self.has_quorum()
+            && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
+    }
+
+    /// Cluster time, never behind the last applied entry.
+    pub fn now(&self) -> TimeMs {
+        self.state
+            .read()
+            .meta
+            .now
+            .max(TimeMs(self.cluster.clock_ms()))
+    }
+
+    /// Cluster time without unconfirmed jumps, for scheduled work that cannot be taken back.
+    pub fn confirmed_now(&self) -> TimeMs {
+        let state = self.state.read();
+        // Read through the stamp, so that a step cannot fall between the date and its unconfirmed part.
+        let now = state.meta.clock.date_of(self.cluster.stamp_ms());
+        now.max(state.meta.now)
+            .before(state.meta.clock.unconfirmed_ms)
+    }
+
+    /// An id above those of all stored rows.
+    pub fn next_id(&self) -> u64 {
+        strowger_model::ids::mint(self.cluster.stats().applied + 1, 0)
+    }
+
+    /// The audio files of the active sites and outage notices.
+    pub fn referenced_blobs(&self) -> BTreeSet<BlobId> {
+        self.state.read().needed_blobs()
+    }
+}

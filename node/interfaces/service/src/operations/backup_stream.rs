@@ -1,0 +1,334 @@
+//! The format in which a node sends a backup: frames of kind (1 byte), length (4 bytes, big
+//! endian) and content, with a last frame that marks the end.
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes};
+use serde::{Deserialize, Serialize};
+use strowger_audio::recording::layout::Layout;
+use strowger_audio::recording::{catalog, chunk};
+use strowger_cluster::copy::{CopiedRows, CopyPosition};
+use strowger_model::cluster::meta::MetaRow;
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{BlobId, RecordingId};
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_model::voicemail::mailbox::VoicemailRow;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_supervisor::task;
+use tokio::sync::mpsc;
+
+use crate::{NodeContext, limits};
+
+/// The audio that copied rows refer to.
+#[derive(Debug, Default)]
+pub struct ReferencedAudio {
+    /// Messages and greetings that are complete.
+    pub messages: Vec<RecordingId>,
+    /// Finished call recordings that have audio and are not archived.
+    pub recordings: Vec<RecordingId>,
+}
+
+impl ReferencedAudio {
+    /// Takes in some of the rows.
+    pub fn visit_rows(&mut self, some: &CopiedRows) {
+        for table in [Table::Message, Table::Recording] {
+            some.values(table)
+                .for_each(|value| self.visit_row(table, value));
+        }
+    }
+
+    /// Takes in one row.
+    pub fn visit_row(&mut self, table: Table, value: &[u8]) {
+        if table == Table::Message {
+            let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
+            self.messages.extend(ended.map(|row| row.id));
+        } else if table == Table::Recording {
+            let local = decode_row::<RecordingRow>(value)
+                .filter(|row| !row.is_message && row.archived().is_none());
+            let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
+            self.recordings.extend(finished.map(|row| row.id));
+        }
+    }
+}
+
+/// The header of an attachment in a backup: its id and length, as big-endian 64-bit integers.
+pub fn attachment_header(file: &AttachmentFile) -> Vec<u8> {
+    [file.id.0.to_be_bytes(), file.bytes.to_be_bytes()].concat()
+}
+
+/// The kind of a frame's content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum BackupFrameKind {
+    /// [`Head`], first.
+    Head = 1,
+    /// Encoded rows.
+    Rows = 2,
+    /// The id of the sound file that begins here.
+    Blob = 3,
+    /// Bytes of that sound file or message.
+    Piece = 4,
+    /// [`End`], last.
+    End = 5,
+    /// The id of a message. Its sound follows, if there is any.
+    Message = 6,
+    /// The pack of attachments begins here.
+    Attachments = 7,
+}
+
+impl BackupFrameKind {
+    pub fn from_byte(byte: u8) -> Option<Self> {
+        let all = [
+            Self::Head,
+            Self::Rows,
+            Self::Blob,
+            Self::Piece,
+            Self::End,
+            Self::Message,
+            Self::Attachments,
+        ];
+        all.into_iter().find(|kind| *kind as u8 == byte)
+    }
+}
+
+/// Which cluster and entry the backup is of.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BackupHeader {
+    pub cluster: String,
+    pub name: String,
+    pub node: u64,
+    pub taken: CopyPosition,
+    pub version: String,
+    pub taken_at: String,
+}
+
+/// Sent after everything else.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BackupTrailer {
+    pub rows: u64,
+    pub state_hash: String,
+    pub feature_level: u32,
+    /// BLAKE3 of all frames before this one, hexadecimal.
+    pub blake3: String,
+    /// Recordings of calls, whose sound is left out.
+    #[serde(default)]
+    pub recordings: u64,
+    /// Messages whose sound is not whole on the nodes that answer.
+    #[serde(default)]
+    pub silent: u64,
+    /// Attachments that no reachable node has.
+    #[serde(default)]
+    pub missing_attachments: u64,
+}
+
+/// A backup of this node's rows, audio files, voicemail and attachments as a response body. Only one at a time. It ends
+/// early, without its last frame, if a row is damaged or the reader is too slow.
+///
+/// # Errors
+/// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
+/// or has applied nothing.
+pub async fn stream(
+    context: &Arc<NodeContext>,
+    with_recordings: bool,
+) -> Result<Body, OperatorError> {
+    let place = Arc::clone(&context.backups).try_acquire_owned();
+    let place = place.map_err(|_| {
+        let next = "wait for it to finish";
+        OperatorError::new(
+            code::BUSY,
+            "a backup of this node is already in progress",
+            next,
+        )
+    })?;
+    if let Some(why) = context.cluster.fence_reason() {
+        let next = "use a healthy node";
+        return Err(OperatorError::from_error(code::REFUSED, &why, next));
+    }
+    let blobs = context.referenced_blobs();
+    let copy = context.cluster.copy_rows().await;
+    let copy =
+        copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
+    let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
+    let context = Arc::clone(context);
+    task::spawn(async move {
+        let mut sender = Sender {
+            give,
+            hasher: blake3::Hasher::new(),
+        };
+        let sent = tokio::select! {
+            sent = send(&context, copy, blobs, with_recordings, &mut sender) => sent,
+            () = context.stop.cancelled() => Err("the node is shutting down".to_owned()),
+        };
+        if let Err(why) = sent {
+            tracing::warn!(why, "backup aborted");
+            let broken = std::io::Error::other(why);
+            let _ = sender.give.try_send(Err(broken));
+        }
+        drop(place);
+    });
+    let frames = futures_util::stream::unfold(take, |mut take| async move {
+        let frame = take.recv().await?;
+        Some((frame, take))
+    });
+    Ok(Body::from_stream(frames))
+}
+
+struct Sender {
+    give: mpsc::Sender<Result<Bytes, std::io::Error>>,
+    hasher: blake3::Hasher,
+}
+
+impl Sender {
+    async fn frame(&mut self, kind: BackupFrameKind, content: &[u8]) -> Result<(), String> {
+        let length = u32::try_from(content.len()).map_err(|error| error.to_string())?;
+        let mut frame = Vec::with_capacity(5 + content.len());
+        frame.push(kind as u8);
+        frame.extend_from_slice(&length.to_be_bytes());
+        frame.extend_from_slice(content);
+        self.hasher.update(&frame);
+        let sending = self.give.send(Ok(frame.into()));
+        let sent = tokio::time::timeout(limits::BACKUP_STALL_MAX, sending).await;
+        sent.map_err(|_| "the client stalled".to_owned())?
+            .map_err(|_| "the client disconnected".to_owned())
+    }
+
+    async fn json(
+        &mut self,
+        kind: BackupFrameKind,
+        content: &impl Serialize,
+    ) -> Result<(), String> {
+        let text = serde_json::to_vec(content).map_err(|error| error.to_string())?;
+        self.frame(kind, &text).await
+    }
+}
+
+async fn send(
+    context: &NodeContext,
+    mut copy: strowger_cluster::copy::RowsCopy,
+    mut blobs: std::collections::BTreeSet<BlobId>,
+    with_recordings: bool,
+    sender: &mut Sender,
+) -> Result<(), String> {
+    let head = BackupHeader {
+        cluster: context.cluster.cluster_id().to_string(),
+        name: context.cluster.name().to_owned(),
+        node: context.cluster.node(),
+        taken: copy.position(),
+        version: context.cluster.build().to_string(),
+        taken_at: context.now().rfc3339(),
+    };
+    sender.json(BackupFrameKind::Head, &head).await?;
+    let mut rows = 0;
+    let mut meta: Option<MetaRow> = None;
+    let mut attachments = Vec::new();
+    let mut spoken = ReferencedAudio::default();
+    while let Some(some) = copy.next().await.map_err(|error| error.to_string())? {
+        rows += some.rows();
+        if let Some(found) = some.find(Table::Meta, strowger_model::cluster::meta::META_KEY) {
+            meta = decode_row(found);
+        }
+        spoken.visit_rows(&some);
+        attachments.extend(
+            some.values(Table::Attachment)
+                .filter_map(AttachmentFile::from_row),
+        );
+        sender.frame(BackupFrameKind::Rows, &some.encoded()).await?;
+    }
+    drop(copy);
+    let meta = meta.ok_or("the cluster state is not initialised yet")?;
+    // Newer sites may name further sound files, which do no harm. Those of sites that were
+    // replaced since are in the list already.
+    blobs.extend(context.referenced_blobs());
+    for id in blobs {
+        let bytes = context.blobs.store().get(id).await;
+        let bytes = bytes.ok_or_else(|| format!("audio file {id} is missing on this node"))?;
+        sender.frame(BackupFrameKind::Blob, &id.0).await?;
+        for piece in bytes.chunks(limits::BLOB_PIECE_BYTES) {
+            sender.frame(BackupFrameKind::Piece, piece).await?;
+        }
+    }
+    let missing_attachments = send_attachments(context, attachments, sender).await?;
+    if with_recordings {
+        spoken.messages.append(&mut spoken.recordings);
+    }
+    let silent = send_messages(context, &spoken.messages, sender).await?;
+    let end = BackupTrailer {
+        rows,
+        state_hash: hex::encode(meta.hash),
+        feature_level: meta.feature_level,
+        blake3: sender.hasher.finalize().to_hex().to_string(),
+        recordings: spoken.recordings.len() as u64,
+        silent,
+        missing_attachments,
+    };
+    sender.json(BackupFrameKind::End, &end).await
+}
+
+/// Returns how many no reachable node has.
+async fn send_attachments(
+    context: &NodeContext,
+    files: Vec<AttachmentFile>,
+    sender: &mut Sender,
+) -> Result<u64, String> {
+    if !files.is_empty() {
+        sender.frame(BackupFrameKind::Attachments, &[]).await?;
+    }
+    let mut missing = 0;
+    for file in files {
+        let Ok(content) = context.attachments.read_file(file).await else {
+            missing += u64::from(!context.attachments.is_deleted(file.id));
+            // Keeps the reader's stall timeout from expiring.
+            sender.frame(BackupFrameKind::Piece, &[]).await?;
+            continue;
+        };
+        sender
+            .frame(BackupFrameKind::Piece, &attachment_header(&file))
+            .await?;
+        for piece in content.chunks(limits::BLOB_PIECE_BYTES) {
+            sender.frame(BackupFrameKind::Piece, piece).await?;
+        }
+    }
+    Ok(missing)
+}
+
+/// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not
+/// whole on the nodes that answer.
+async fn send_messages(
+    context: &NodeContext,
+    all: &[RecordingId],
+    sender: &mut Sender,
+) -> Result<u64, String> {
+    let cluster = &context.cluster;
+    let mut silent = 0;
+    for id in all {
+        if !catalog::row_exists(&*cluster.rows(), *id) {
+            // It was deleted meanwhile. Somebody who was erased is to be in no new backup.
+            continue;
+        }
+        // Also if nothing follows: a node that does not answer is waited for, and the reader has to hear something.
+        sender
+            .frame(BackupFrameKind::Message, &id.0.to_be_bytes())
+            .await?;
+        let layout = Layout::find(cluster, *id).await;
+        let (mut sent, count) = (0, layout.parts.len());
+        for part in &layout.parts {
+            let fetched = part.fetch(cluster, *id).await;
+            let Some(mut passage) = fetched.passage else {
+                if fetched.is_awaited {
+                    // That node would be waited for with each of the others too.
+                    break;
+                }
+                continue;
+            };
+            sent += 1;
+            if sent < count {
+                passage.resize(chunk::BYTES, 0);
+            }
+            sender.frame(BackupFrameKind::Piece, &passage).await?;
+        }
+        silent += u64::from(count == 0 || sent < count || layout.damaged_ms() > 0);
+    }
+    Ok(silent)
+}

@@ -1,0 +1,63 @@
+//! Puts the numbers of customers with a do-not-call field on the DNC list. Clearing the field removes nothing.
+
+use strowger_formats::table::crm::forbids_calls;
+use strowger_model::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_model::crm::Profile;
+use strowger_model::crm::customer::read_customer;
+use strowger_model::ids::{ClientName, TenantId};
+use strowger_model::limits::OPT_OUTS_PER_COMMAND;
+use strowger_model::number::E164;
+use strowger_model::outbound::task::read_opt_out;
+use strowger_model::ports::RowsRead;
+pub use strowger_state::crm::FLAGGED;
+
+/// The numbers to add before this profile is written, including those that the customer already has. An import's
+/// entries are added again, so that they outlast its undo; likewise those that a START text would remove.
+pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
+    if !forbids_calls(&profile.fields) {
+        return Vec::new();
+    }
+    let stored = read_customer(rows, tenant, &profile.id).map(|customer| customer.profile.numbers);
+    let numbers = profile
+        .numbers
+        .iter()
+        .copied()
+        .chain(stored.unwrap_or_default());
+    numbers
+        .filter(|number| {
+            read_opt_out(rows, tenant, *number)
+                .is_none_or(|entry| entry.is_from_import() || entry.is_from_sms())
+        })
+        .collect()
+}
+
+/// The command that adds entries to a client's list, or to the global one.
+pub fn add_command(client: Option<ClientName>, entries: Vec<NewOptOut>) -> TaskChange {
+    match client {
+        Some(client) => TaskChange::ClientOptOut { client, entries },
+        None => TaskChange::OptOut(entries),
+    }
+}
+
+/// The commands that add these numbers to the global list.
+pub fn global_list_changes(numbers: &[E164], why: &str) -> Vec<CrmChange> {
+    list_changes(None, numbers, why)
+}
+
+/// The commands that add these numbers to a client's list, or to the global one.
+pub fn list_changes(client: Option<&ClientName>, numbers: &[E164], why: &str) -> Vec<CrmChange> {
+    let entry = |number: &E164| NewOptOut {
+        number: *number,
+        why: why.to_owned(),
+        call: None,
+    };
+    let parts = numbers.chunks(OPT_OUTS_PER_COMMAND);
+    parts
+        .map(|part| {
+            CrmChange::Task(add_command(
+                client.cloned(),
+                part.iter().map(entry).collect(),
+            ))
+        })
+        .collect()
+}

@@ -1,0 +1,285 @@
+//! Agents, queues, callbacks and the supervisors' board.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Bytes;
+use strowger_analytics::statistics::StatsGrouping;
+use strowger_analytics::statistics::channels::board_sources;
+use strowger_api as api;
+use strowger_model::acd::agent::AgentRow;
+use strowger_model::ids::{BlobId, QueueName};
+use strowger_model::site::Site;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_state::State;
+
+use super::Reader;
+use crate::acd::board_cache::BoardCacheKey;
+use crate::acd::live::Frame;
+use crate::acd::planning::{NextHour, Planner};
+use crate::commit::internal_error;
+use crate::crm::customer_names::{self, CustomerNames, name_alarms};
+use crate::crm::customers::read_blocking;
+use crate::error::ApiError;
+use crate::named::{JsonResult, find_by_name};
+use crate::security::access_scope::{AccessScope, ScopedResource};
+use crate::view::acd::board::{self, BoardViewer};
+use crate::{NodeContext, view};
+
+impl Reader {
+    /// An agent's row.
+    pub fn agent_row(&self, id: &str) -> Option<AgentRow> {
+        self.get(&(self.tenant(), id.into()))
+    }
+
+    /// The row of the principal's own agent.
+    pub fn own_agent(&self) -> Option<AgentRow> {
+        self.agent_row(self.agent()?.as_str())
+    }
+
+    /// True for a queue that an agent serves, or that is in another principal's scope.
+    pub fn works_for(&self, site: &Site, queue: &QueueName) -> bool {
+        match self.own_agent() {
+            Some(agent) => agent
+                .queues(site.agents.get(&agent.id))
+                .any(|own| own == queue),
+            None => self.scope.has_queue(queue),
+        }
+    }
+
+    /// Workforce planning within the scope.
+    pub fn planner(&self) -> Result<Planner<'_>, ApiError> {
+        Planner::new(&self.context, &self.scope)
+    }
+
+    /// The agents as JSON, cached for principals with equal rights.
+    pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
+        let asked = BoardCacheKey::for_principal(self, queue.clone());
+        let index = || self.state().meta.index;
+        let making = async {
+            let mut list = self.agents();
+            list.retain(|agent| {
+                queue
+                    .as_ref()
+                    .is_none_or(|queue| agent.queues.contains(queue))
+            });
+            customer_names::name_agents(&self.context, &mut list).await?;
+            let list = serde_json::to_vec(&list).map_err(|error| internal_error(&error))?;
+            Ok::<Bytes, ApiError>(list.into())
+        };
+        self.context.boards.agents.get(asked, index, making).await
+    }
+
+    /// One agent.
+    pub async fn agent_view(&self, id: &str) -> JsonResult<api::Agent> {
+        let Json(mut agent) = find_by_name(self.agents(), "agent", id, |agent| &agent.id)?;
+        customer_names::name_agents(&self.context, std::slice::from_mut(&mut agent)).await?;
+        Ok(Json(agent))
+    }
+
+    /// The agents that the bearer sees.
+    fn agents(&self) -> Vec<api::Agent> {
+        let state = self.state();
+        state
+            .agents
+            .values()
+            .filter_map(|row| self.visible_agent(&state, row))
+            .collect()
+    }
+
+    pub(super) fn visible_agent(&self, state: &State, row: &AgentRow) -> Option<api::Agent> {
+        if !self
+            .scope
+            .sees(state, ScopedResource::Agent(row.id.as_str()))
+        {
+            return None;
+        }
+        let mut agent = view::acd::agent(state, row);
+        if let Some(call) = state.current_call_of(row) {
+            if self.scope.is_unrestricted() || self.scope.has_call(state, call) {
+                agent.with = self.scope.withheld_in_call(call).redact(agent.with.take());
+            } else {
+                (agent.call, agent.with) = (None, None);
+            }
+        }
+        Some(agent)
+    }
+
+    /// The queues that the bearer sees.
+    pub fn queues(&self) -> Vec<api::Queue> {
+        let now = self.now();
+        let state = self.state();
+        let mut list = view::acd::queues(&state, now);
+        list.retain(|queue| self.scope.monitors_queue(&queue.name));
+        list
+    }
+
+    /// The pending callbacks.
+    pub async fn callbacks(&self) -> JsonResult<Vec<api::Callback>> {
+        let mut list = {
+            let state = self.state();
+            let mut list = view::acd::callbacks(&state);
+            list.retain(|callback| {
+                self.scope
+                    .sees(&state, ScopedResource::Callback(&callback.id))
+            });
+            list
+        };
+        let ids = list.iter().filter_map(|callback| callback.customer.clone());
+        let people = customer_names::CustomerNames::read(&self.context, ids.collect()).await?;
+        for callback in &mut list {
+            let told = (callback.number.as_str(), callback.name.take());
+            (callback.name, _) = people.name_and_tier(callback.customer.as_ref(), told);
+        }
+        Ok(Json(list))
+    }
+
+    /// The board as JSON, cached for principals with equal rights.
+    pub async fn board(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
+        NextHour::refresh(&self.context);
+        let asked = BoardCacheKey::for_principal(self, queue.clone());
+        let index = || self.state().meta.index;
+        let making = self.make_board(queue.as_deref());
+        self.context.boards.answers.get(asked, index, making).await
+    }
+
+    async fn make_board(&self, queue: Option<&str>) -> Result<Bytes, ApiError> {
+        let scope = &self.scope;
+        let index = || self.state().meta.index;
+        let looking = async {
+            let frame = Frame::take(&self.context).await;
+            self.scoped_board(&frame).await.map(Arc::new)
+        };
+        let looked = self.context.boards.looks.get(scope.clone(), index, looking);
+        let board = (*looked.await?).clone();
+        let shown = board
+            .queues
+            .iter()
+            .find(|one| Some(one.name.as_str()) == queue);
+        let shown = shown.or(board.queues.first()).map(|one| one.name.clone());
+        let board = self.complete_board(board, shown).await?;
+        let board = serde_json::to_vec(&board).map_err(|error| internal_error(&error))?;
+        Ok(board.into())
+    }
+
+    fn board_viewer(&self) -> BoardViewer<'_> {
+        BoardViewer {
+            scope: &self.scope,
+            recent: &self.context.recent,
+            now: self.now(),
+        }
+    }
+
+    /// The part of the board that depends only on the scope.
+    pub(super) async fn scoped_board(&self, frame: &Frame) -> Result<api::Board, ApiError> {
+        let channels = channels(&self.context, &self.scope).await?;
+        let alarms = self
+            .context
+            .alarms_from(frame.findings.clone(), &self.scope);
+        let by = self.board_viewer();
+        let mut board = board::board(&self.state(), &by, &frame.census, alarms);
+        board.channels = channels;
+        self.context
+            .boards
+            .next_hour
+            .fill(&mut board.queues, by.now);
+        Ok(board)
+    }
+
+    /// Adds the callers of a queue in scope, and the names that the principal may see.
+    pub(super) async fn complete_board(
+        &self,
+        mut board: api::Board,
+        queue: Option<String>,
+    ) -> Result<api::Board, ApiError> {
+        let by = self.board_viewer();
+        board::show_queue(&self.state(), &by, &mut board, queue);
+        let callers = board.callers.iter().map(|one| &one.customer);
+        let stuck = board.stuck.iter().map(|one| &one.customer);
+        let ids = callers.chain(stuck).flatten().cloned().collect();
+        let people = CustomerNames::read(&self.context, ids).await?;
+        for caller in &mut board.callers {
+            let told = (caller.from.as_str(), caller.name.take());
+            (caller.name, caller.tier) = people.name_and_tier(caller.customer.as_ref(), told);
+        }
+        for call in &mut board.stuck {
+            let told = (call.from.as_str(), call.name.take());
+            (call.name, _) = people.name_and_tier(call.customer.as_ref(), told);
+        }
+        for agent in &mut board.notices {
+            agent
+                .reason
+                .take_if(|_| agent.why == "help" && self.hides_customers());
+        }
+        name_alarms(&self.context, &mut board.alarms).await?;
+        Ok(board)
+    }
+
+    /// The abandoned callers who have not been reached.
+    pub async fn abandoned_callers(&self) -> JsonResult<Vec<api::AbandonedCaller>> {
+        let mut list = {
+            let by = self.board_viewer();
+            board::abandoned_callers(&self.state(), &by)
+        };
+        let ids = list.iter().filter_map(|one| one.customer.clone());
+        let people = CustomerNames::read(&self.context, ids.collect()).await?;
+        for row in &mut list {
+            let told = (row.from.as_str(), row.name.take());
+            (row.name, _) = people.name_and_tier(row.customer.as_ref(), told);
+        }
+        Ok(Json(list))
+    }
+
+    /// The totals and alarms.
+    pub async fn overview(&self) -> JsonResult<api::Overview> {
+        let (now, mut alarms) = (self.now(), self.context.alarms(&self.scope));
+        customer_names::name_alarms(&self.context, &mut alarms).await?;
+        let overview = view::acd::overview(&self.state(), now, alarms, &self.scope);
+        Ok(Json(overview))
+    }
+
+    /// Stores the audio of an outage notice on a quorum of nodes.
+    pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, OperatorError> {
+        let stored = self.context.blobs.store().put(wav).await;
+        let id = stored.map_err(|error| {
+            OperatorError::new(code::DATA_FOLDER, error.to_string(), "free disk space")
+        })?;
+        if !self
+            .context
+            .blobs
+            .replicate(&self.context.cluster, &BTreeSet::from([id]))
+            .await
+        {
+            return Err(OperatorError::new(
+                code::BLOB_MAJORITY,
+                "cannot replicate the notice to a quorum of nodes",
+                "start the nodes that are down",
+            ));
+        }
+        Ok(id)
+    }
+}
+
+async fn channels(
+    context: &NodeContext,
+    scope: &AccessScope,
+) -> Result<Vec<api::BoardChannel>, ApiError> {
+    let now = context.now();
+    let sources = {
+        let state = context.state.read();
+        board_sources(&state, now, scope, |name| {
+            scope.sees_stats(&state, StatsGrouping::Channel, name)
+        })
+    };
+    if sources.is_empty() {
+        return Ok(Vec::new());
+    }
+    read_blocking(context, move |rows| {
+        sources
+            .iter()
+            .map(|source| source.read(rows, now))
+            .collect()
+    })
+    .await
+}

@@ -1,0 +1,175 @@
+//! Recordings and their audio. Playback is audited.
+
+use strowger_analytics::search::{Collection, Query};
+use strowger_api as api;
+use strowger_audio::recording::catalog::Catalog;
+use strowger_audio::recording::layout::{Layout, RATE};
+use strowger_audio::recording::opus;
+use strowger_audio::recording::wav::Wav;
+use strowger_model::call::cdr::read_cdr;
+use strowger_model::ids::{CallId, RecordingId};
+use strowger_model::recording::RecordingRow;
+use strowger_model::time::TimeMs;
+use strowger_model::training::TrainingRow;
+use strowger_platform::fault::code;
+use strowger_supervisor::task;
+use tokio::sync::mpsc;
+
+use super::Reader;
+use crate::call::cdr_search::ids_around;
+use crate::error::ApiError;
+use crate::recording::links::PlaybackLink;
+use crate::search::candidates;
+use crate::security::access_scope::WithheldNumbers;
+use crate::security::principal::set_audit_target;
+use crate::view::recording::recording;
+
+impl Reader {
+    /// The row of a recording that the bearer sees, by its id or that of its call.
+    pub fn find_recording(&self, id: &str) -> Result<RecordingRow, ApiError> {
+        let of_call = || self.recording_of(id.parse().ok()?);
+        let row = id
+            .parse()
+            .ok()
+            .or_else(of_call)
+            .and_then(|id| self.row::<RecordingRow>(id));
+        let row = row.ok_or_else(|| ApiError::not_found(format!("recording {id}")))?;
+        set_audit_target(&row.id.to_string());
+        Ok(row)
+    }
+
+    fn recording_of(&self, call: CallId) -> Option<RecordingId> {
+        let live = self.state().calls.get(&call).map(|row| row.recording.id);
+        live.unwrap_or_else(|| match read_cdr(self.rows(), call) {
+            Some(cdr) => cdr.recording,
+            None => TrainingRow::read(self.rows(), call)?.recording,
+        })
+    }
+
+    /// Gives `read` the candidates for a query below an id, newest first. A hidden one yields only its id, as a cursor.
+    /// Blocks.
+    pub fn recordings<T>(
+        &self,
+        query: Query,
+        (from, to): (Option<TimeMs>, Option<TimeMs>),
+        before: u64,
+        read: impl FnOnce(&mut dyn Iterator<Item = (RecordingId, Option<RecordingRow>)>) -> T,
+    ) -> T {
+        let period = from.unwrap_or_default()..to.unwrap_or(TimeMs(u64::MAX));
+        let (index, ids) = (self.index(), ids_around(self.rows(), &period, before));
+        let mut rows = candidates(self.rows(), &index, Collection::Recordings, query, ids)
+            .map(|id| (RecordingId(id), self.row_by_key(&id.to_be_bytes())));
+        read(&mut rows)
+    }
+
+    /// The numbers of a call that are withheld from the principal.
+    pub fn withheld(&self, call: CallId) -> WithheldNumbers {
+        self.scope
+            .withheld_in(&self.context.state, self.rows(), call)
+    }
+
+    /// Writes an audit entry, at most once an hour per key.
+    pub async fn audit_once(&self, key: String) -> Result<(), ApiError> {
+        let (heard, now) = (&self.context.heard, self.now());
+        if !heard.was_audited(&key, now) {
+            self.audit().await?;
+            heard.record(key, now);
+        }
+        Ok(())
+    }
+
+    /// The audio of a visible recording or voicemail.
+    pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, ApiError> {
+        let mut audio = Wav::find(self.catalog(id)?, id)
+            .await
+            .map_err(|why| unavailable(id, &why))?
+            .ok_or_else(|| silent(id))?;
+        if check_damage {
+            audio.layout.mark_damage(&self.context.cluster, id).await;
+        }
+        Ok(audio)
+    }
+
+    /// Streams audio as Ogg Opus.
+    pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, ApiError> {
+        let (sender, mut parts) = mpsc::channel(4);
+        task::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
+        let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
+        Ok(axum::body::Body::from_stream(parts))
+    }
+
+    fn catalog(&self, id: RecordingId) -> Result<Catalog, ApiError> {
+        if self.row::<RecordingRow>(id).is_none() {
+            self.find_voicemail(&id.to_string())?;
+        }
+        Ok(self.context.recordings())
+    }
+
+    /// A recording as the bearer sees it.
+    pub fn recording(&self, row: &RecordingRow) -> api::Recording {
+        let lost = self.state().has_lost_audio(row) || self.context.gauges.is_audio_lost(row.id);
+        let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
+        let (customer, name, outcome) = cdr
+            .map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome))
+            .unwrap_or_default();
+        self.withheld(row.call).redact(api::Recording {
+            lost,
+            customer,
+            name,
+            outcome,
+            length_ms: (row.samples > 0 && !lost).then(|| row.samples * 1_000 / RATE),
+            ..recording(row)
+        })
+    }
+
+    /// Renders a recording with its gaps and copies.
+    pub async fn recording_detail(&self, row: RecordingRow) -> api::Recording {
+        let mut layout = match row.archived() {
+            Some(object) => Layout::from_archive(object),
+            None => Layout::find(&self.context.cluster, row.id).await,
+        };
+        layout.mark_damage(&self.context.cluster, row.id).await;
+        let lasts = |samples: u64| samples * 1_000 / RATE;
+        let gaps = layout.gaps.iter().map(|gap| api::RecordingGap {
+            at_ms: lasts(gap.begins),
+            missing_ms: lasts(gap.samples),
+            cause: gap.why.as_str().to_owned(),
+        });
+        let copies = self.state().replica_nodes(&row).len();
+        let shown = self.recording(&row);
+        api::Recording {
+            copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
+            lost: shown.lost && layout.parts.is_empty(),
+            length_ms: (!layout.parts.is_empty()).then(|| lasts(layout.samples)),
+            gaps: gaps.collect(),
+            ..shown
+        }
+    }
+
+    /// Issues a playback link.
+    pub async fn recording_link(&self, id: &str) -> Result<api::RecordingLink, ApiError> {
+        let row = self.find_recording(id)?;
+        self.audit().await?;
+        let link = PlaybackLink::new(row.id, self.author, self.now());
+        Ok(api::RecordingLink {
+            path: link.path(&self.context.vault),
+            expires_at: link.ends_at.rfc3339(),
+        })
+    }
+}
+
+/// The refusal for a recording or message whose sound cannot be heard.
+fn silent(id: RecordingId) -> ApiError {
+    let what = format!("the audio of {id} is not available on any reachable node");
+    let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
+    ApiError::new(code::NOT_FOUND, what, next)
+}
+
+fn unavailable(id: RecordingId, why: &std::io::Error) -> ApiError {
+    let what = format!("{id} cannot be read from the archive: {why}");
+    ApiError::new(
+        code::ARCHIVE,
+        what,
+        "check the archive storage and [archive] in the node file",
+    )
+}

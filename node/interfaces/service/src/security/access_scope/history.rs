@@ -1,0 +1,345 @@
+//! Access to the history of names that have changed hands.
+//!
+//! A client sees a name's rows from the terms in which the name was its own. Queue and agent scopes see those of the
+//! present holder and custody, and what they have witnessed themselves.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_analytics::statistics::shares::ClientShare;
+use strowger_analytics::statistics::visibility::{HiddenStatistics, Visibility};
+use strowger_analytics::statistics::{StatsGrouping, channels};
+use strowger_model::acd::agent::{AgentActivity, AgentRow};
+use strowger_model::cluster::clock::ClockReversal;
+use strowger_model::crm::lead::leads_due;
+use strowger_model::crm::record::Record;
+use strowger_model::ids::{AgentId, ClientName, Extension, QueueName, mint};
+use strowger_model::operations::event::event_position;
+use strowger_model::ports::RowsRead;
+use strowger_model::security::access::TokenRow;
+use strowger_model::security::tenure::{NameKind, NameTerm, Tenures};
+use strowger_model::security::user::UserRow;
+use strowger_model::site::Site;
+use strowger_model::statistics::tally::Subject;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use super::{AccessScope, ClientScope};
+use crate::limits;
+
+/// Leads read for an agent whose list may start with a predecessor's.
+const LEADS_READ_MAX: usize = 1_000;
+
+/// What a scope needs to judge a history row without the state.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct HistoryAccess {
+    tenures: Arc<Tenures>,
+    reversals: Vec<ClockReversal>,
+    /// The id of the token, or the grant id of a session's user.
+    pub(super) issued: u64,
+    /// The teams of a team lead.
+    pub(super) teams: Option<super::LedTeams>,
+    /// The client that controls an agent's login.
+    employer: Option<ClientName>,
+    /// Those who could have used an agent's login from this id on. Older rows must be in their scope too.
+    sponsors: Vec<(u64, AccessScope)>,
+}
+
+impl HistoryAccess {
+    pub(super) fn new(state: &State) -> Self {
+        let site = state.first_site();
+        Self {
+            tenures: site.map(|row| Arc::clone(&row.tenures)).unwrap_or_default(),
+            reversals: state.meta.clock.reversals.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// True if a term's object belonged to the client that has this name now.
+    fn is_of_client(&self, term: &NameTerm, client: &ClientName) -> bool {
+        let present = (
+            client.as_str(),
+            self.tenures.custody_of(NameKind::Client, client.as_str()),
+        );
+        term.ownership
+            .of_kind(NameKind::Client)
+            .any(|owner| owner == present)
+    }
+}
+
+/// The id of a token, or the grant id of a session's user.
+pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
+    let user = state
+        .users
+        .get(&token.spec.name)
+        .filter(|_| token.is_session);
+    user.map_or(token.id.0, UserRow::grant_id)
+}
+
+/// The place among ids of the event with this key: just before those of its log entry, so that the events of a site
+/// change belong to the terms that it ends.
+pub fn event_id(key: &[u8]) -> u64 {
+    event_position(key).map_or(0, |(index, _)| mint(index, 0).saturating_sub(1))
+}
+
+impl ClientScope {
+    /// True if the row with this id is the client's, and so were its queues at that time.
+    pub(super) fn owned_row<'q>(
+        &self,
+        id: u64,
+        client: Option<&ClientName>,
+        mut queues: impl Iterator<Item = &'q QueueName>,
+    ) -> bool {
+        let tenures = &self.history.tenures;
+        client == Some(&self.name)
+            && tenures.has_holder_of(NameKind::Client, self.name.as_str(), id)
+            && queues.all(
+                |queue| match tenures.term_at(NameKind::Queue, queue.as_str(), id) {
+                    Some(term) => self.history.is_of_client(term, &self.name),
+                    None => self.queues.contains(queue),
+                },
+            )
+    }
+}
+
+impl AccessScope {
+    /// The scope of queues that were granted at id `issued`, without names that were reused since.
+    pub(super) fn queue_scope(state: &State, granted: &BTreeSet<QueueName>, issued: u64) -> Self {
+        let mut history = HistoryAccess::new(state);
+        let (tenures, mut queues) = (&history.tenures, granted.clone());
+        queues.retain(|queue| tenures.has_holder_of(NameKind::Queue, queue.as_str(), issued));
+        // Rounded down, so that equivalent scopes are equal and share cached responses.
+        let terms = queues
+            .iter()
+            .flat_map(|queue| tenures.terms(NameKind::Queue, queue.as_str()));
+        let ends = terms.filter_map(|term| Some(term.until?.first_id));
+        history.issued = ends.filter(|end| *end <= issued).max().unwrap_or(0);
+        Self::Queues(queues, Arc::new(history))
+    }
+
+    pub(super) fn agent_scope(state: &State, agent: &AgentId, token: &TokenRow) -> Self {
+        let (issued, employer) = (issue_id(state, token), token.spec.client.clone());
+        let user = state
+            .users
+            .get(&token.spec.name)
+            .filter(|_| token.is_session);
+        let inviter = user.and_then(|user| user.inviter.as_ref());
+        let inviter = inviter.map(|one| {
+            (
+                one.first_id,
+                Self::queue_scope(state, &one.queues, one.first_id),
+            )
+        });
+        let client = employer
+            .as_ref()
+            .map(|name| (issued, Self::for_client(state, name)));
+        let history = HistoryAccess {
+            issued,
+            employer,
+            sponsors: inviter.into_iter().chain(client).collect(),
+            ..HistoryAccess::new(state)
+        };
+        Self::Agent(agent.clone(), Arc::new(history))
+    }
+
+    fn history(&self) -> Option<&HistoryAccess> {
+        match self {
+            Self::Everything | Self::Extension(_) => None,
+            Self::Queues(_, history)
+            | Self::Agent(_, history)
+            | Self::Client(ClientScope { history, .. }) => Some(history),
+        }
+    }
+
+    fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
+        self.history()
+            .map_or(&[], |history| history.tenures.terms(kind, name))
+    }
+
+    fn sees_term(&self, kind: NameKind, name: &str, term: &NameTerm) -> bool {
+        let Some(history) = self.history() else {
+            return true;
+        };
+        let is_holder = term.holder == history.tenures.holder_of(kind, name);
+        let is_custodian = term.custody == history.tenures.custody_of(kind, name);
+        let is_witness = || {
+            let mut witnessed = self
+                .terms(kind, name)
+                .iter()
+                .filter(|one| one.outlasts(history.issued));
+            witnessed.any(|one| one.custody == term.custody)
+        };
+        // A campaign with a call list returns only to its own queue and client, and resumes the list.
+        (is_holder || kind == NameKind::Campaign)
+            && match (self, kind) {
+                (Self::Client(part), NameKind::Queue | NameKind::Agent | NameKind::Campaign) => {
+                    !term.ownership.is_shared && history.is_of_client(term, &part.name)
+                }
+                (Self::Agent(..), NameKind::Agent) => match &history.employer {
+                    Some(client) if term.ownership.has_kind(NameKind::Client) => {
+                        history.is_of_client(term, client)
+                    }
+                    Some(_) | None => is_custodian || is_witness(),
+                },
+                (Self::Queues(..), NameKind::Queue) => is_custodian || is_witness(),
+                (_, NameKind::Campaign) => true,
+                _ => is_custodian,
+            }
+    }
+
+    /// True unless the row with this id belongs to a hidden term of the name. Whether the name itself is in scope
+    /// is a separate question.
+    pub fn sees_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
+        let term = self
+            .history()
+            .and_then(|history| history.tenures.term_at(kind, name, id));
+        term.is_none_or(|term| self.sees_term(kind, name, term))
+    }
+
+    /// The same for a row that has only a date.
+    pub fn sees_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
+        self.history().is_none_or(|history| {
+            self.terms(kind, name).iter().all(|term| {
+                self.sees_term(kind, name, term)
+                    || !term.date_range(&history.reversals).contains(&at)
+            })
+        })
+    }
+
+    /// True if a subject's interval statistics are in scope. A client keeps its share of its former queues.
+    pub fn sees_intervals(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
+        let had = |queue: &str| {
+            self.client_share(&Subject::Queue(queue.into()))
+                .is_some_and(|share| share.has_history())
+        };
+        self.sees_stats(state, of, name)
+            || of == StatsGrouping::Queue && had(name)
+            || of == StatsGrouping::Channel && had(channels::owner(name))
+    }
+
+    /// True if a queue is in scope for the row with this id.
+    pub fn had_queue(&self, queue: &QueueName, id: u64) -> bool {
+        self.has_queue(queue) && self.sees_name_at(NameKind::Queue, queue.as_str(), id)
+    }
+
+    /// True if an agent's extension was theirs alone for the row with this id.
+    pub fn had_extension(&self, extension: &Extension, id: u64) -> bool {
+        let Self::Agent(own, history) = self else {
+            return false;
+        };
+        let term = history
+            .tenures
+            .term_at(NameKind::Extension, extension.as_str(), id);
+        term.is_none_or(|term| {
+            term.ownership
+                .of_kind(NameKind::Agent)
+                .map(|(name, _)| name)
+                .eq([own.as_str()])
+        })
+    }
+
+    /// True if an agent's login may see a row that names the agent. `is_in_scope` judges it for another scope.
+    pub fn sees_own_row(
+        &self,
+        id: u64,
+        client: Option<&ClientName>,
+        is_in_scope: impl Fn(&Self) -> bool,
+    ) -> bool {
+        let Self::Agent(own, _) = self else {
+            return false;
+        };
+        self.sees_name_at(NameKind::Agent, own.as_str(), id)
+            && self.can_work_for(client)
+            && self.sponsors_see(id, is_in_scope)
+    }
+
+    /// False if an agent's previous call is hidden from the agent's login. One in wrap-up is still current work.
+    pub fn sees_last_call(&self, state: &State, agent: &AgentRow) -> bool {
+        let is_past =
+            matches!(self, Self::Agent(..)) && !matches!(agent.activity, AgentActivity::WrapUp(_));
+        agent
+            .workplace
+            .last
+            .as_ref()
+            .filter(|_| is_past)
+            .is_none_or(|last| {
+                let (id, client) = (last.call.0, state.last_client(&agent.tenant, last));
+                self.sees_own_row(id, client.as_ref(), |scope| {
+                    last.queue.iter().any(|queue| scope.had_queue(queue, id))
+                })
+            })
+    }
+
+    /// An agent's due leads, without those last changed in a hidden term.
+    pub fn due_leads(
+        &self,
+        rows: &dyn RowsRead,
+        site: &Site,
+        agent: &AgentId,
+        now: TimeMs,
+    ) -> Vec<Record> {
+        let is_visible =
+            |lead: &Record| self.sees_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
+        let first = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
+        if first.iter().all(is_visible) {
+            return first;
+        }
+        let all = leads_due(rows, site, agent, (now, LEADS_READ_MAX)).into_iter();
+        all.filter(is_visible).take(limits::DESK_LEADS).collect()
+    }
+
+    /// The client that the login belongs to, in any role.
+    pub fn employer(&self) -> Option<&ClientName> {
+        self.client().or_else(|| self.history()?.employer.as_ref())
+    }
+
+    /// False if the scope is an agent login of another client.
+    pub(super) fn can_work_for(&self, client: Option<&ClientName>) -> bool {
+        let employer = self.history().and_then(|history| history.employer.as_ref());
+        employer
+            .zip(client)
+            .is_none_or(|(employer, client)| employer == client)
+    }
+
+    pub(super) fn sponsors_see(&self, id: u64, is_in_scope: impl Fn(&Self) -> bool) -> bool {
+        let mut sponsors = self
+            .history()
+            .into_iter()
+            .flat_map(|history| &history.sponsors);
+        sponsors.all(|(since, scope)| id >= *since || is_in_scope(scope))
+    }
+}
+
+impl Visibility for AccessScope {
+    fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
+        let Self::Client(part) = self else {
+            return None;
+        };
+        ClientShare::for_subject(&part.history.tenures, &part.name, subject)
+    }
+
+    fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        let (history, kind, name) = (
+            self.history()?,
+            NameKind::for_subject(subject)?,
+            subject.name(),
+        );
+        let terms = self.terms(kind, name);
+        let mut hidden: Option<HiddenStatistics> = None;
+        for (term, next) in terms.iter().zip(terms.iter().skip(1)) {
+            if self.sees_term(kind, name, term) {
+                continue;
+            }
+            let (start, mut end) = (term.baseline_of(subject), next.baseline_of(subject));
+            if start != end {
+                let hidden = hidden.get_or_insert_default();
+                hidden.periods.push(term.date_range(&history.reversals));
+                hidden.ids.push(term.from.first_id..next.from.first_id);
+                hidden.baseline.clone_from(&end);
+                end.subtract(&start);
+                hidden.counted.add(&end);
+            }
+        }
+        hidden
+    }
+}

@@ -1,0 +1,99 @@
+//! One pass over all agents and calls, from which the board of any scope is derived at the cost of that scope.
+
+use std::collections::{BTreeMap, HashMap};
+
+use strowger_analytics::statistics::rolling::{ActiveTalkStarts, TenantQueue};
+use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
+use strowger_model::call::quality::LiveQuality;
+use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantKey};
+use strowger_model::site::AgentSpec;
+use strowger_model::time::TimeMs;
+use strowger_state::State;
+
+use super::{agent_activity, board};
+
+/// The agents and calls of all scopes at one time.
+#[derive(Default)]
+pub struct Census {
+    /// The audio quality of live legs.
+    pub sounds: HashMap<LegId, LiveQuality>,
+    /// Calls that look stuck.
+    pub stuck: Vec<CallId>,
+    pub(super) agents: Vec<CountedAgent>,
+    /// Each queue's agents, as indexes into `agents`.
+    pub(super) members: BTreeMap<TenantQueue, Vec<usize>>,
+    pub(super) talks: ActiveTalkStarts,
+}
+
+pub(super) struct CountedAgent {
+    pub key: TenantKey<AgentId>,
+    pub shown: AgentState,
+    pub signed_in: bool,
+    /// The sort key of an agent who needs attention.
+    pub attention: Option<(u8, TimeMs)>,
+}
+
+impl Census {
+    /// Counts everything in the state.
+    pub fn take(state: &State, now: TimeMs, sounds: HashMap<LegId, LiveQuality>) -> Self {
+        let mut census = Self::default();
+        let mut members: HashMap<&QueueName, (TenantQueue, Vec<usize>)> = HashMap::new();
+        for (index, (agent, spec)) in agents_with_specs(state).enumerate() {
+            let shown = committed_state(state, agent);
+            for queue in agent.staffed_queues(spec) {
+                let entry = members
+                    .entry(queue)
+                    .or_insert_with(|| ((agent.tenant.clone(), queue.clone()), Vec::new()));
+                entry.1.push(index);
+            }
+            if let Some((queue, since)) = board::talk(state, agent) {
+                census.talks.entry(queue).or_default().push(since);
+            }
+            census.agents.push(CountedAgent {
+                key: (agent.tenant.clone(), agent.id.clone()),
+                shown,
+                signed_in: agent.signed_in,
+                attention: board::attention(state, now, agent, shown)
+                    .map(|(rank, ..)| (rank, agent.since)),
+            });
+        }
+        let stuck = state.calls.values().filter(|call| {
+            !call.is_training() && board::stuck(state, now, &sounds, call).is_some()
+        });
+        census.stuck = stuck.map(|call| call.id).collect();
+        census.members = members.into_values().collect();
+        census.sounds = sounds;
+        census
+    }
+}
+
+/// All agents with their configuration. Both are sorted by ID, which saves a lookup for each.
+pub(crate) fn agents_with_specs(
+    state: &State,
+) -> impl Iterator<Item = (&AgentRow, Option<&AgentSpec>)> {
+    let specs = state.sites.iter().flat_map(|(tenant, row)| {
+        row.site
+            .agents
+            .iter()
+            .map(move |(id, spec)| ((tenant, id), spec))
+    });
+    let mut specs = specs.peekable();
+    state.agents.iter().map(move |((tenant, id), agent)| {
+        while specs.next_if(|(key, _)| *key < (tenant, id)).is_some() {}
+        (
+            agent,
+            specs
+                .next_if(|(key, _)| *key == (tenant, id))
+                .map(|(_, spec)| spec),
+        )
+    })
+}
+
+/// The state of the agent's last `agent.state` event. Only a direct call needs a lookup, as it may still be ringing.
+pub(super) fn committed_state(state: &State, agent: &AgentRow) -> AgentState {
+    if agent.shown == AgentState::Talking && agent.activity == AgentActivity::Idle {
+        agent_activity::display_state(state, agent)
+    } else {
+        agent.shown
+    }
+}

@@ -1,0 +1,345 @@
+//! Limits of calls outside as operators see them, and sources that are held back.
+
+use strowger_api as api;
+use strowger_model::call::Caller;
+use strowger_model::ids::{HoursName, TenantId, TrunkName};
+use strowger_model::limits::CALLS_OUT;
+use strowger_model::pbx::dial_plan::Destination;
+use strowger_model::security::ban::BanRow;
+use strowger_model::security::spending::{Limit, LimitHit, Payer, SpendingRow, Spent};
+use strowger_model::site::{LimitSpec, Site};
+use strowger_model::time::TimeMs;
+use strowger_platform::fault::code;
+use strowger_site::limit::{barring_reason, format_amount};
+use strowger_state::State;
+
+use crate::view::count;
+use crate::view::operations::alarms::Finding;
+
+/// All who pay for calls outside, with their limits.
+fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
+    let extensions = site.extensions.iter();
+    let extensions = extensions.map(|(name, own)| (Payer::Extension(name.clone()), &own.limits));
+    let clients = site.clients.iter();
+    let clients = clients.map(|(name, own)| (Payer::Client(name.clone()), &own.limits));
+    let trunks = site.trunks.iter();
+    let trunks = trunks.map(|(name, own)| (Payer::Trunk(name.clone()), &own.limits));
+    extensions.chain(clients).chain(trunks)
+}
+
+/// The limits that are wanted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LimitSelection {
+    /// All of them.
+    All,
+    /// Those that are written in the site or in use.
+    Notable,
+}
+
+/// The limits of one who pays that have a number.
+fn of_payer(
+    state: &State,
+    site: &Site,
+    (payer, spec): (&Payer, &LimitSpec),
+    (wanted, now): (LimitSelection, TimeMs),
+) -> Vec<api::Limit> {
+    let key = (site.tenant.clone(), payer.clone());
+    let row = state.spending.get(&key);
+    let at = site.tariff.periods(now);
+    let day = row.map_or(Spent::default(), |row| row.day.in_period(at.day));
+    let month = row.map_or(Spent::default(), |row| row.month.in_period(at.month));
+    let (calls, most) = match payer {
+        Payer::Extension(name) => {
+            let own = site.extensions.get(name).and_then(|own| own.calls_out);
+            let calls = count(state.outbound_call_count(&(site.tenant.clone(), name.clone())));
+            // Every extension has the usual limit. In a list it is worth a line while it is used.
+            let is_shown =
+                |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
+            (calls, own.filter(is_shown))
+        }
+        Payer::Client(_) | Payer::Trunk(_) => {
+            (row.map_or(0, |row| u64::from(row.calls)), spec.calls)
+        }
+    };
+    let begun = row.map_or(0, |row| u64::from(row.calls_last_hour(now)));
+    let reached_at = |limit: Limit| {
+        let hits = row.into_iter().flat_map(|row| &row.hits);
+        let mut own = hits.filter(|hit| hit.limit == limit);
+        own.next_back().map(|hit| hit.at.rfc3339())
+    };
+    let shown = |limit: Limit| {
+        let (used, most) = match limit {
+            Limit::Calls => (calls, most.map(u64::from)),
+            Limit::CallsPerHour => (begun, spec.calls_per_hour.map(u64::from)),
+            Limit::MinutesPerDay => (day.minutes, spec.minutes_per_day),
+            Limit::MinutesPerMonth => (month.minutes, spec.minutes_per_month),
+            Limit::CostPerDay => (day.cost, spec.cost_per_day),
+            Limit::CostPerMonth => (month.cost, spec.cost_per_month),
+            Limit::Numbers | Limit::Hours | Limit::Price => return None,
+        };
+        let is_money = matches!(limit, Limit::CostPerDay | Limit::CostPerMonth);
+        let text = |number: u64| {
+            if is_money {
+                format_amount(number)
+            } else {
+                number.to_string()
+            }
+        };
+        Some(api::Limit {
+            of: payer.to_string(),
+            limit: limit.as_str().to_owned(),
+            used: text(used),
+            most: text(most?),
+            reached_at: reached_at(limit),
+        })
+    };
+    Limit::COUNTED.into_iter().filter_map(shown).collect()
+}
+
+/// All limits of calls outside that are written in the site or in use.
+pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
+    let sites = state.sites.values().map(|row| &row.site);
+    let all = sites.flat_map(|site| {
+        payers(site).flat_map(move |(payer, spec)| {
+            of_payer(state, site, (&payer, spec), (LimitSelection::Notable, now))
+        })
+    });
+    all.collect()
+}
+
+/// The limits of one who pays, with the calls that they have refused or ended. `None` if the site has no such
+/// name.
+pub fn limit_report(
+    state: &State,
+    tenant: &TenantId,
+    payer: Payer,
+    now: TimeMs,
+) -> Option<api::LimitReport> {
+    let site = state.site(tenant)?;
+    let key = (tenant.clone(), payer);
+    let spec = state.limits_of(&key)?;
+    let hits = state.spending.get(&key).into_iter();
+    let hits = hits.flat_map(|row| row.hits.iter().rev());
+    let call = |hit: &LimitHit| api::LimitedCall {
+        at: hit.at.rfc3339(),
+        call: hit.call.to_string(),
+        to: hit.to.clone(),
+        limit: hit.limit.as_str().to_owned(),
+        outcome: if hit.has_ended { "ended" } else { "refused" }.to_owned(),
+    };
+    Some(api::LimitReport {
+        of: key.1.to_string(),
+        currency: site.tariff.currency.clone(),
+        limits: of_payer(state, site, (&key.1, spec), (LimitSelection::All, now)),
+        calls: hits.map(call).collect(),
+    })
+}
+
+/// The thing that pays, in words.
+fn name_of(payer: &Payer) -> String {
+    payer.to_string().replacen(':', " ", 1)
+}
+
+/// Limits that have refused or ended calls lately.
+pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
+    let found = |row: &SpendingRow| {
+        let hits = row.alarming_hits(now);
+        let (first, last) = (hits.first()?, hits.last()?);
+        let what = format!(
+            "{} {}; calls rejected or disconnected in the last hour: {}",
+            name_of(&row.payer),
+            strowger_api::reword(last.limit.description()),
+            hits.len()
+        );
+        let next = format!(
+            "review the calls with `strowger limit show {}`; if they are unauthorised, change the \
+             phone's password",
+            row.payer
+        );
+        let finding = Finding::new(code::LIMIT_REACHED, &row.payer, what, &next);
+        Some(finding.warning().since(first.at))
+    };
+    state.spending.values().filter_map(found).collect()
+}
+
+/// The limit that would refuse a call outside over these trunks, in words. `is_open` tells about opening hours at
+/// the time of the call.
+pub(crate) fn rejection_reason(
+    state: &State,
+    site: &Site,
+    from: &Caller,
+    (destination, trunks): (&Destination, &[api::RouteTrunk]),
+    is_open: impl Fn(&HoursName) -> bool,
+) -> Option<String> {
+    let Destination::Trunk { number, .. } = destination else {
+        return None;
+    };
+    let own = from.extension.as_ref();
+    let own = own.and_then(|own| site.extensions.get(own));
+    let hours = own.and_then(|own| own.limits.hours.as_ref());
+    if let Some(hours) = hours.filter(|hours| !is_open(hours)) {
+        return Some(format!(
+            "the extension may not make outbound calls at this time (`hours_out`: {hours})"
+        ));
+    }
+    let told = |payer: &Payer, limit: Limit| {
+        let (name, words, key) = (
+            name_of(payer),
+            strowger_api::reword(limit.description()),
+            limit.as_str(),
+        );
+        if limit == Limit::Numbers {
+            let why = barring_reason(site, number);
+            return format!("{name} may not call this number: {why} (`{key}`)");
+        }
+        format!("{name} {words} (`{key}`)")
+    };
+    // Hours were looked at above, for the time that was asked for.
+    let reached = state.predict_limit(&site.tenant, from, number);
+    if let Some((payer, limit)) = reached.filter(|(_, limit)| *limit != Limit::Hours) {
+        return Some(told(&payer, limit));
+    }
+    let of_trunk = |trunk: &api::RouteTrunk| {
+        let key = (site.tenant.clone(), TrunkName::from(trunk.name.as_str()));
+        let limit = state.trunk_limit(&key, number)?;
+        Some(told(&Payer::Trunk(key.1), limit))
+    };
+    let reached: Option<Vec<String>> = trunks.iter().map(of_trunk).collect();
+    reached.and_then(|reached| reached.into_iter().next())
+}
+
+/// Sources that are held back.
+pub fn bans(state: &State) -> Vec<api::Ban> {
+    let ban = |row: &BanRow| api::Ban {
+        source: row.name(),
+        account: Some(row.account.clone()).filter(|account| !account.is_empty()),
+        hold: row.hold.as_str().to_owned(),
+        why: row.why.as_str().to_owned(),
+        reason: Some(row.reason.clone()).filter(|reason| !reason.is_empty()),
+        count: row.count,
+        node: row.node.to_string(),
+        since_at: row.since.rfc3339(),
+        until_at: row.until.rfc3339(),
+    };
+    state.bans.values().map(ban).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use jiff::tz::TimeZone;
+    use strowger_model::site::row::SiteRow;
+
+    use super::*;
+    use crate::view::pbx::route::RouteDryRun;
+
+    const SITE: &str = r#"[cluster]
+service_addresses = ["192.0.2.1"]
+[tenant]
+name = "t"
+domain = "t.example"
+country = "49"
+area = "30"
+[[hours]]
+name = "office"
+mon = "09:00-17:00"
+[[extension]]
+range = "1001"
+minutes_per_day = 10
+[[extension]]
+range = "1002"
+cost_per_day = "1.50"
+[[extension]]
+range = "1003"
+hours_out = "office"
+[[trunk]]
+name = "telco"
+destinations = ["sip:192.0.2.50:5060"]
+countries = ["AT"]
+[[route]]
+prefix = "0"
+trunk = "telco"
+"#;
+
+    const MONDAY: &str = "2026-11-23T12:00:00Z";
+
+    fn moment(text: &str) -> TimeMs {
+        strowger_analytics::statistics::parse_time(text, &TimeZone::UTC).expect("a time")
+    }
+
+    fn in_force() -> (State, Arc<Site>) {
+        let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
+        let site = Arc::new(read.expect("valid").site);
+        let mut state = State::default();
+        state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
+            version: 1,
+            applied_at: TimeMs(0),
+            site: Arc::clone(&site),
+            text: String::new(),
+        }));
+        (state, site)
+    }
+
+    #[test]
+    fn route_test_names_the_limit_that_would_refuse() {
+        let (state, site) = in_force();
+        for (from, to, at, words) in [
+            ("1001", "030123450", MONDAY, None),
+            (
+                "1001",
+                "0043123456",
+                MONDAY,
+                Some("number: it is an international number ("),
+            ),
+            (
+                "1001",
+                "09001234567",
+                MONDAY,
+                Some("number: it is a premium-rate number ("),
+            ),
+            ("1002", "030123450", MONDAY, Some("[[rate]]")),
+            ("1003", "030123450", MONDAY, None),
+            (
+                "1003",
+                "030123450",
+                "2026-11-24T12:00:00Z",
+                Some("`hours_out`"),
+            ),
+        ] {
+            let way = RouteDryRun::new(&site, from, to, moment(at)).evaluate(&state, &site);
+            let refused = way.refused.unwrap_or_default();
+            let is_told = words.map_or(refused.is_empty(), |words| refused.contains(words));
+            assert!(is_told, "{from} {to}: {refused}");
+        }
+    }
+
+    #[test]
+    fn limits_are_listed_with_what_is_used() {
+        let (mut state, site) = in_force();
+        let now = moment(MONDAY);
+        let mut row = SpendingRow::new(site.tenant.clone(), Payer::Extension("1001".into()));
+        row.day = Spent {
+            period: site.tariff.periods(now).day,
+            minutes: 3,
+            cost: 0,
+        };
+        state.spending.insert(row);
+        let all = limits(&state, now);
+        let shown = all
+            .iter()
+            .map(|one| (&*one.of, &*one.limit, &*one.used, &*one.most));
+        let wanted = [
+            ("extension:1001", "minutes_per_day", "3", "10"),
+            ("extension:1002", "cost_per_day", "0.00", "1.50"),
+        ];
+        assert_eq!(shown.collect::<Vec<_>>(), wanted);
+        let payer = Payer::Extension("1003".into());
+        let own = limit_report(&state, &site.tenant, payer, now).expect("an extension");
+        let shown = own.limits.iter().map(|one| (&*one.limit, &*one.most));
+        assert_eq!(shown.collect::<Vec<_>>(), [("calls_out", "4")], "the usual");
+    }
+}

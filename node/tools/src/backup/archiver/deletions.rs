@@ -1,0 +1,175 @@
+//! Deletes the archive objects of deleted recordings, on the leader. A tombstone stays until every version is gone.
+//!
+//! Object Lock may keep any number of objects for years. They wait here, so that they neither fill the runner's window
+//! nor run out of attempts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strowger_background::jobs::{
+    Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit,
+};
+use strowger_model::command::Command;
+use strowger_model::operations::job::{DELETIONS_TARGET, QueueId};
+use strowger_model::ports::Table;
+use strowger_platform::failure::Backoff;
+use strowger_platform::fault::code;
+use strowger_platform::object_store::{self, LOCKED};
+use strowger_service::NodeContext;
+
+use super::REMEDY;
+
+const LOCKED_ALARM: &str = "deletions locked";
+/// Between the attempts to delete a locked object.
+const LOCKED_BACKOFF: Backoff = Backoff::from_secs(2, 6 * 3_600);
+/// Tombstones read at once.
+const PAGE: usize = 256;
+/// The pause between two pages.
+const PAGE_INTERVAL: Duration = Duration::from_secs(1);
+const CONCURRENCY: usize = 4;
+
+pub(super) struct Deletions {
+    context: Arc<NodeContext>,
+    sweep: Mutex<Sweep>,
+}
+
+/// The cyclic scan of the tombstones.
+#[derive(Default)]
+struct Sweep {
+    cursor: Option<Vec<u8>>,
+    /// The attempts of each locked object, and when its next one is due.
+    locked: BTreeMap<String, (u32, Instant)>,
+    /// The log index of an operator's last retry, which makes them all due.
+    probe_index: u64,
+}
+
+impl Queue for Deletions {
+    fn spec(&self) -> Spec {
+        Spec {
+            concurrency: CONCURRENCY,
+            ..Spec::new(
+                JobKind::Archive,
+                DELETIONS_TARGET,
+                "recording archive: cannot delete",
+                REMEDY,
+            )
+        }
+    }
+
+    async fn fetch(&self, fetch: Fetch<'_>) -> Result<Batch, Failure> {
+        let (rows, now) = (self.context.cluster.rows(), Instant::now());
+        let id = QueueId::new(JobKind::Archive, DELETIONS_TARGET);
+        let probe_index = self
+            .context
+            .state
+            .read()
+            .job_queues
+            .get(&id)
+            .map_or(0, |row| row.probe_index);
+        let mut sweep = self.sweep.lock();
+        if probe_index > sweep.probe_index {
+            sweep.probe_index = probe_index;
+            sweep.locked.values_mut().for_each(|(_, due)| *due = now);
+        }
+        let page = rows.scan(Table::Tombstone, &[], sweep.cursor.as_deref(), PAGE);
+        let is_idle = page.is_empty() && sweep.cursor.is_none();
+        if is_idle {
+            sweep.locked.clear();
+        }
+        if sweep.locked.is_empty() {
+            self.context.conditions.clear(code::ARCHIVE, LOCKED_ALARM);
+        }
+        sweep.cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
+        let names = page.iter().filter_map(|(key, _)| str::from_utf8(key).ok());
+        let jobs = names
+            .filter(|name| sweep.locked.get(*name).is_none_or(|(_, due)| *due <= now))
+            .map(Job::for_deletion)
+            // The runner loads open rows itself, and a dead letter keeps its tombstone.
+            .filter(|job| !fetch.holds(&job.item) && id.row(&*rows, &job.item).is_none());
+        let mut batch = fetch.batch(jobs);
+        batch.again_in = (!is_idle).then_some(PAGE_INTERVAL);
+        Ok(batch)
+    }
+
+    async fn run(&self, job: &Job, _: &Attempt) -> Result<Outcome, Failure> {
+        let name = job.entity.as_str();
+        if !self.has_tombstone(name) {
+            return Ok(Outcome::Obsolete);
+        }
+        let archive = self
+            .context
+            .archive
+            .get()
+            .ok_or_else(|| Failure::provider("the node file has no [archive] section"))?;
+        match archive.delete(name).await {
+            Ok(()) => {}
+            Err(why) if why.kind() == LOCKED => {
+                self.defer(name, &why);
+                return Ok(Outcome::Obsolete);
+            }
+            Err(why) => return Err(object_store::classify(why)),
+        }
+        if !commit(
+            &self.context,
+            &Command::ArchivePurged(vec![name.to_owned()]),
+        )
+        .await
+        {
+            return Err(Failure::temporary("cannot commit the deletion"));
+        }
+        Ok(Outcome::Delivered)
+    }
+
+    async fn settle(&self, job: &Job, _: &Verdict) -> bool {
+        let name = job.entity.as_str();
+        if !self.has_tombstone(name) {
+            self.sweep.lock().locked.remove(name);
+        }
+        true
+    }
+}
+
+impl Deletions {
+    pub(super) fn new(context: Arc<NodeContext>) -> Self {
+        Self {
+            context,
+            sweep: Mutex::default(),
+        }
+    }
+
+    fn has_tombstone(&self, name: &str) -> bool {
+        self.context
+            .cluster
+            .rows()
+            .get(Table::Tombstone, name.as_bytes())
+            .is_some()
+    }
+
+    fn defer(&self, name: &str, why: &std::io::Error) {
+        let locked = &mut self.sweep.lock().locked;
+        let attempts = locked.get(name).map_or(0, |(attempts, _)| *attempts);
+        locked.insert(
+            name.to_owned(),
+            (
+                attempts + 1,
+                Instant::now() + LOCKED_BACKOFF.delay(attempts),
+            ),
+        );
+        let what = format!(
+            "recording archive: cannot delete {} of its files: {why}",
+            locked.len()
+        );
+        let next = "check the bucket's Object Lock and s3:DeleteObjectVersion; deletion is retried";
+        self.context
+            .conditions
+            .warning(code::ARCHIVE, LOCKED_ALARM, what, next);
+    }
+}
+
+impl Drop for Deletions {
+    fn drop(&mut self) {
+        self.context.conditions.clear(code::ARCHIVE, LOCKED_ALARM);
+    }
+}

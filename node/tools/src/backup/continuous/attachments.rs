@@ -1,0 +1,129 @@
+//! Archives attachment files before the log segment or base backup that refers to them, so that every point of the
+//! recovery window has its attachments. All functions block.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use strowger_audio::recording::attachments::AttachmentStore;
+use strowger_cluster::log_copy::LogEntry;
+use strowger_model::command::Command;
+use strowger_model::command::codec::decode_command;
+use strowger_model::conversation::{AttachmentFile, ConversationChange};
+use strowger_model::ports::Table;
+use strowger_model::scan::scan_all;
+use strowger_platform::fault::OperatorError;
+use strowger_service::NodeContext;
+use tokio::runtime::Handle;
+
+use super::catalog::unreadable;
+use super::repository::{Repository, fields, is_damage};
+use crate::backup::restore::failed;
+
+pub(super) const DIRECTORY: &str = "attachments";
+/// How the commands that can complete an upload begin in MessagePack. Others need not be decoded.
+const PREFIXES: [&[u8]; 2] = [b"\x81\xacConversation", b"\x81\xa5Given"];
+/// With more uploads in one segment, as after an outage, a listing lets a failed attempt resume.
+const UNLISTED_MAX: usize = 32;
+
+/// Archives the uploads that these entries complete.
+pub(super) fn archive_logged(
+    context: &NodeContext,
+    timeline: &Repository,
+    entries: &[LogEntry],
+) -> io::Result<()> {
+    let files: Vec<AttachmentFile> = entries
+        .iter()
+        .flat_map(|entry| &entry.proposals)
+        .filter(|proposal| {
+            PREFIXES
+                .iter()
+                .any(|prefix| proposal.command.starts_with(prefix))
+        })
+        .filter_map(|proposal| completed_upload(&decode_command(&proposal.command)?))
+        .collect();
+    if files.len() > UNLISTED_MAX {
+        return archive_missing(context, timeline, files);
+    }
+    files
+        .into_iter()
+        .try_for_each(|file| archive(context, timeline, file))
+}
+
+/// Archives the stored attachments that the archive has lost, or that were unavailable before.
+pub(super) fn audit(context: &NodeContext, timeline: &Repository) -> io::Result<()> {
+    let rows = context.cluster.rows();
+    let stored = scan_all(&*rows, Table::Attachment, Vec::new(), None);
+    let files = stored
+        .filter_map(|(_, row)| AttachmentFile::from_row(&row))
+        .collect();
+    archive_missing(context, timeline, files)
+}
+
+pub(super) fn archive_missing(
+    context: &NodeContext,
+    timeline: &Repository,
+    files: Vec<AttachmentFile>,
+) -> io::Result<()> {
+    if files.is_empty() {
+        return Ok(());
+    }
+    let names = timeline.list(DIRECTORY)?;
+    let archived: BTreeSet<[u64; 1]> = names.iter().filter_map(|name| fields(name)).collect();
+    files
+        .into_iter()
+        .filter(|file| !archived.contains(&[file.id.0]))
+        .try_for_each(|file| archive(context, timeline, file))
+}
+
+/// Fetches the files into the data directory `data`, or only verifies them. Returns a description of each loss.
+pub(super) fn restore(
+    timeline: &Repository,
+    files: &[AttachmentFile],
+    data: Option<&Path>,
+) -> Result<Vec<String>, OperatorError> {
+    let (store, mut losses) = (data.map(AttachmentStore::new), Vec::new());
+    for file in files {
+        match timeline.get(&object_name(file)) {
+            Ok(content) if file.matches(&content) => {
+                if let Some(store) = &store {
+                    store.put(file.id, &content).map_err(failed)?;
+                }
+            }
+            Ok(_) => losses.push(format!("{}: checksum mismatch", file.id)),
+            Err(why) if is_damage(&why) => losses.push(format!("{}: {why}", file.id)),
+            Err(why) => return Err(unreadable(why)),
+        }
+    }
+    Ok(losses)
+}
+
+fn archive(context: &NodeContext, timeline: &Repository, file: AttachmentFile) -> io::Result<()> {
+    if context.stop.is_cancelled() {
+        return Err(io::Error::other("the node is shutting down"));
+    }
+    match Handle::current().block_on(context.attachments.read_file(file)) {
+        Ok(content) => timeline.put(&object_name(&file), &content),
+        // It has its own alarm, and must not stall the backup of everything else. The audit retries it.
+        Err(fault) => {
+            tracing::warn!(why = fault.what, "attachment not archived");
+            Ok(())
+        }
+    }
+}
+
+fn completed_upload(command: &Command) -> Option<AttachmentFile> {
+    if let Command::Given(given) = command {
+        completed_upload(&given.command)
+    } else if let Command::Conversation { change, .. } = command
+        && let ConversationChange::CompleteUpload { file, hash, .. } = &**change
+    {
+        Some(file.content_file(*hash))
+    } else {
+        None
+    }
+}
+
+fn object_name(file: &AttachmentFile) -> String {
+    format!("{DIRECTORY}/{}", file.id.0)
+}

@@ -1,0 +1,359 @@
+//! Point-in-time recovery: loads a base backup into a scratch store, and replays the archived log through `apply`.
+//!
+//! Invariant: a state is returned only if the replay reproduces the state hash of a checkpoint at or after it.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use strowger_audio::recording::chunk;
+use strowger_audio::recording::store::Store;
+use strowger_cluster::copy::RowsFile;
+use strowger_cluster::log_copy::LogEntry;
+use strowger_cluster::offline::{AsOf, Replay};
+use strowger_model::conversation::AttachmentFile;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::BlobId;
+use strowger_model::ports::Table;
+use strowger_model::recording::RecordingRow;
+use strowger_platform::blobs::BlobStore;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_state::SharedState;
+
+use super::audio::{self, Audio};
+use super::catalog::{Catalog, Segment, Target, damaged, unreadable};
+use super::head::{Base, Checkpoint};
+use super::repository::is_damage;
+use crate::backup::export::{self, ExportedState};
+use crate::backup::later::LaterState;
+use crate::backup::limits;
+use crate::backup::messages::SampleCounts;
+use crate::backup::restore::failed;
+
+/// Replays a timeline.
+pub(crate) struct Recovery<'a> {
+    catalog: &'a Catalog,
+    scratch: &'a Path,
+    session: Option<Session<'a>>,
+}
+
+impl<'a> Recovery<'a> {
+    pub(crate) fn new(catalog: &'a Catalog, scratch: &'a Path) -> Self {
+        Self {
+            catalog,
+            scratch,
+            session: None,
+        }
+    }
+
+    /// Writes the rows as of `target` to the file `rows`.
+    pub(crate) fn export_rows(
+        &mut self,
+        target: Target,
+        rows: &Path,
+    ) -> Result<ExportedState, OperatorError> {
+        let catalog = self.catalog;
+        if let (Target::Latest, Some(why)) = (target, &catalog.head_lost) {
+            let next = format!("to restore what is left, add --until {}", catalog.last().at);
+            return Err(OperatorError {
+                next,
+                ..damaged(format!("{why}, so the end of the log is unknown"))
+            });
+        }
+        let mut spans = catalog.locate(target);
+        let (from, to) = spans.pop().ok_or_else(|| catalog.out_of_range(target))?;
+        for (other, _) in spans {
+            eprintln!(
+                "the cluster's clock also passed this time after entry {0}: for that state, use --until-entry {0}",
+                other.index
+            );
+        }
+        let gaps = catalog.head.gaps.iter().filter(|gap| gap.0 <= to.index);
+        let after_gap = gaps.map(|gap| gap.1).max().unwrap_or(0);
+        self.load(|base| (after_gap..=from.index).contains(&base))?;
+        let session = self
+            .session
+            .as_mut()
+            .ok_or_else(|| catalog.out_of_range(target))?;
+        let mut exported = None;
+        session.advance(to, |replay, before, after| {
+            let is_beyond = match target {
+                Target::Latest => false,
+                Target::Time(time) => {
+                    after.at > time && (before.at <= time || after.at < before.at)
+                }
+                Target::Entry(index) => after.index > index,
+            };
+            if exported.is_some() || after.index < from.index {
+                Ok(())
+            } else if is_beyond && after.index > from.index {
+                // Only applying an entry shows its time. Its writes are still pending, so the export omits them.
+                exported = Some(export::rows(replay, AsOf::Committed, rows)?);
+                Ok(())
+            } else {
+                replay.commit()
+            }
+        })?;
+        exported.map_or_else(
+            || export::rows(&session.replay, AsOf::Committed, rows).map_err(failed),
+            Ok,
+        )
+    }
+
+    /// The erasures after the entry `since` and the DNC lists, from the latest state that can be reached.
+    pub(crate) fn later_state(&mut self, since: u64) -> Result<LaterState, OperatorError> {
+        let (catalog, mut later) = (self.catalog, LaterState::after(since));
+        let reached = self.session.as_ref().map(|session| session.index);
+        warn_of_damage(self.load(|base| Some(base) > reached))?;
+        let Some(mut session) = self.session.take() else {
+            return Ok(later);
+        };
+        warn_of_damage(session.advance(catalog.last(), |_, _, _| Ok(())))?;
+        warn_of_damage(
+            catalog
+                .head_lost
+                .clone()
+                .map_or(Ok(()), |why| Err(damaged(why))),
+        )?;
+        if session.verified.index >= since {
+            later
+                .read_replay(
+                    &session.replay,
+                    session.verified.index,
+                    catalog.valid_until(session.verified),
+                )
+                .map_err(failed)?;
+        }
+        Ok(later)
+    }
+
+    /// Switches to the newest intact base backup whose index `fits`, if any fits.
+    fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
+        let (catalog, mut result) = (self.catalog, Ok(()));
+        for base in catalog
+            .head
+            .bases
+            .iter()
+            .rev()
+            .filter(|base| fits(base.point.index))
+        {
+            warn_of_damage(result)?;
+            result = Session::load(catalog, base, self.scratch)
+                .map(|session| self.session = Some(session));
+            if result.is_ok() {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Authenticates every base backup and log segment.
+    pub(crate) fn verify_objects(&self) -> Result<(), OperatorError> {
+        let bases = self.catalog.head.bases.iter();
+        let parts = bases.flat_map(|base| (0..=base.parts).map(|part| base.part(part)));
+        let mut names = parts.chain(self.catalog.segments.iter().map(|segment| segment.name()));
+        names
+            .try_for_each(|name| self.catalog.timeline.get(&name).map(drop))
+            .map_err(unreadable)
+    }
+
+    /// Fetches the audio and attachments of a restored state into `data`, or only verifies them. Also returns a
+    /// description of each file that the archive should have, and does not.
+    pub(crate) fn fetch_files(
+        &self,
+        rows: &Path,
+        blobs: &BTreeSet<BlobId>,
+        data: Option<&Path>,
+    ) -> Result<(SampleCounts, Vec<String>), OperatorError> {
+        let timeline = &self.catalog.timeline;
+        let (mut restored, mut losses) = (SampleCounts::new(), Vec::new());
+        let get = |name: &str, losses: &mut Vec<String>| match timeline.get(name) {
+            Ok(content) => Ok(Some(content)),
+            Err(why) if is_damage(&why) => {
+                losses.push(why.to_string());
+                Ok(None)
+            }
+            Err(why) => Err(unreadable(why)),
+        };
+        // A rollback of the site needs the files of earlier versions.
+        for id in &audio::list_blobs(timeline).map_err(unreadable)? | blobs {
+            if let Some((content, data)) = get(&audio::blob_name(id), &mut losses)?.zip(data) {
+                BlobStore::new(data.join("blobs"))
+                    .put_blocking(&content)
+                    .map_err(failed)?;
+            }
+        }
+        let (archived, store) = (
+            Audio::list(timeline).map_err(unreadable)?,
+            data.map(Store::new),
+        );
+        let settled = self.catalog.head.until.before(limits::RPO_MS);
+        let (mut wanted, mut attached) = (Vec::new(), Vec::new());
+        RowsFile::read(rows, |table, _, value| {
+            if table == Table::Attachment {
+                attached.extend(AttachmentFile::from_row(value));
+            }
+            let row = (table == Table::Recording)
+                .then(|| decode_row::<RecordingRow>(value))
+                .flatten();
+            if let Some(row) = row.filter(|row| row.archived().is_none()) {
+                let is_expected =
+                    !row.copies.is_empty() && row.ended_at.is_some_and(|end| end < settled);
+                wanted.push((row.id, if is_expected { row.samples } else { 0 }));
+            }
+        })
+        .map_err(failed)?;
+        losses.extend(super::attachments::restore(timeline, &attached, data)?);
+        for (id, expected) in wanted {
+            let mut samples = 0;
+            let names = archived
+                .get(&id)
+                .into_iter()
+                .flat_map(|audio| (1..=audio.parts).map(|part| audio.part(part)));
+            for name in names {
+                for passage in get(&name, &mut losses)?
+                    .unwrap_or_default()
+                    .chunks(chunk::BYTES)
+                {
+                    samples += chunk::ChunkHeader::parse(id, passage)
+                        .map_or(0, |place| u64::from(place.samples));
+                    store
+                        .iter()
+                        .try_for_each(|store| store.add(id, passage))
+                        .map_err(failed)?;
+                }
+            }
+            if samples > 0 {
+                store
+                    .iter()
+                    .try_for_each(|store| store.sync(id))
+                    .map_err(failed)?;
+                restored.insert(id, samples);
+            }
+            if samples < expected {
+                losses.push(format!("the audio of {id} is missing or incomplete"));
+            }
+        }
+        Ok((restored, losses))
+    }
+}
+
+/// Damage that the restored state does not depend on is named, but does not fail the restore.
+fn warn_of_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
+    match result {
+        Err(fault) if fault.code == code::BACKUP_ARCHIVE_DAMAGED => {
+            eprintln!("warning: {} {}", fault.code, fault.what);
+            Ok(())
+        }
+        other => other,
+    }
+}
+
+/// The replay of one base backup.
+struct Session<'a> {
+    catalog: &'a Catalog,
+    base: &'a Base,
+    replay: Replay,
+    state: SharedState,
+    /// The log is replayed up to here.
+    index: u64,
+    /// The last checkpoint that was reproduced.
+    verified: Checkpoint,
+}
+
+impl<'a> Session<'a> {
+    fn load(catalog: &'a Catalog, base: &'a Base, scratch: &Path) -> Result<Self, OperatorError> {
+        let (state, machine) = export::machine();
+        let mut replay =
+            Replay::scratch(&scratch.join(format!("base-{}", base.id)), machine).map_err(failed)?;
+        for part in 1..=base.parts {
+            let rows = catalog.timeline.get(&base.part(part)).map_err(unreadable)?;
+            replay.add_rows(&rows).map_err(failed)?;
+        }
+        let mut session = Self {
+            catalog,
+            base,
+            replay,
+            state,
+            index: base.point.index,
+            verified: base.point,
+        };
+        session
+            .replay
+            .load()
+            .map_err(|why| session.mismatch(&why))?;
+        Ok(session)
+    }
+
+    fn point(&self) -> Checkpoint {
+        Checkpoint::from_meta(&self.state.read().meta)
+    }
+
+    /// Replays to a checkpoint, and verifies it. `applied` gets the states before and after each entry.
+    fn advance(
+        &mut self,
+        to: Checkpoint,
+        mut applied: impl FnMut(&mut Replay, Checkpoint, Checkpoint) -> Result<(), String>,
+    ) -> Result<(), OperatorError> {
+        while self.index < to.index {
+            let (segment, entries) = self.next_segment()?;
+            let range = self.index + 1..=to.index.min(segment.end.index);
+            for entry in entries.iter().filter(|entry| range.contains(&entry.index)) {
+                let before = self.point();
+                self.replay
+                    .apply(entry)
+                    .map_err(|why| self.mismatch(&why))?;
+                let after = self.point();
+                applied(&mut self.replay, before, after).map_err(failed)?;
+            }
+            self.replay.commit().map_err(failed)?;
+            self.index = *range.end();
+            // The hash is cumulative, so a later match outweighs a checkpoint from a node that had diverged.
+            if self.catalog.checkpoints.get(&self.index) == Some(&self.point()) {
+                self.verified = self.point();
+            }
+        }
+        if self.point() != to {
+            return Err(self.mismatch(&format!(
+                "the replay does not reproduce the state hash of entry {}",
+                to.index
+            )));
+        }
+        Ok(())
+    }
+
+    fn next_segment(&self) -> Result<(Segment, Vec<LogEntry>), OperatorError> {
+        let mut failure: Option<io::Error> = None;
+        for segment in self.catalog.continuations(self.index) {
+            warn_of_damage(failure.map_or(Ok(()), |why| Err(unreadable(why))))?;
+            failure = match self.catalog.timeline.read(&segment.name()) {
+                Ok(entries) => return Ok((segment, entries)),
+                Err(why) if is_damage(&why) => Some(why),
+                Err(why) => return Err(unreadable(why)),
+            };
+        }
+        let what = failure.map_or_else(|| self.catalog.hole(self.index).1, |why| why.to_string());
+        Err(self.broken(what, "recover the segment from a copy of the archive"))
+    }
+
+    fn mismatch(&self, why: &str) -> OperatorError {
+        self.broken(
+            why.to_owned(),
+            &format!(
+                "restore with version {}, which took the base backup",
+                self.base.build
+            ),
+        )
+    }
+
+    fn broken(&self, what: String, remedy: &str) -> OperatorError {
+        let next = format!(
+            "{remedy}, or restore the last verified state with --until {}",
+            self.verified.at
+        );
+        OperatorError {
+            next,
+            ..damaged(what)
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! The objects of an archive, all below `strowger-KEYID/`. A restored cluster has a new key, and so a directory of its own.
+//!
+//! | Name | Content |
+//! |---|---|
+//! | `head` | the [`Head`] of the current timeline |
+//! | `timelines/T` | a copy of the head of timeline T, from when its base backups last changed or it ended |
+//! | `T/base/INDEX-ID-PART` | part 0 lists the recordings and attachments of a base backup; the others are its rows |
+//! | `T/log/FIRST-LAST-TIME-HASH` | log entries, and the state's time and hash after them, or zeros |
+//! | `T/audio/RECORDING-SAMPLES-PARTS-PART` | the audio of a voicemail message or recording |
+//! | `T/attachments/ID` | the content of an attachment |
+//! | `T/blobs/BLOB` | an audio file of the site |
+//!
+//! Each is sealed with the backup key and authenticated with its name, so a truncated, altered, renamed or foreign object
+//! fails to open.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use strowger_model::encoding::{decode, encode};
+use strowger_platform::object_store::{Backend, HIDDEN, LOCKED};
+use strowger_platform::secrets::SealKey;
+use strowger_supervisor::task;
+
+use super::head::{FORMAT, Head};
+use crate::backup::limits;
+
+const PREFIX: &str = "strowger-";
+/// Locked objects after which the cleanup of a directory stops. Younger ones are likely locked too.
+const LOCKED_MAX: usize = 64;
+const KEY_ID_CONTEXT: &str = "strowger 2026 id of a backup key";
+
+/// A cluster's archive, or one timeline of it. Its methods block, and their errors name the object.
+#[derive(Clone)]
+pub(crate) struct Repository {
+    backend: Arc<Backend>,
+    key: Arc<SealKey>,
+    prefix: String,
+}
+
+/// True if `directory` is the destination of a continuous backup.
+pub(crate) fn is_archive(directory: &Path) -> bool {
+    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| {
+        entry.file_name().to_string_lossy().starts_with(PREFIX) && entry.path().is_dir()
+    })
+}
+
+/// True for a missing or corrupt object, as opposed to an outage.
+pub(super) fn is_damage(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidData)
+}
+
+/// The numbers in an object's name.
+pub(super) fn fields<const N: usize>(name: &str) -> Option<[u64; N]> {
+    let numbers: Option<Vec<u64>> = name.split('-').map(|field| field.parse().ok()).collect();
+    numbers?.try_into().ok()
+}
+
+impl Repository {
+    /// `None` unless `key` is the text of a backup key.
+    pub(crate) fn new(backend: Backend, key: &str) -> Option<Self> {
+        let id = blake3::derive_key(KEY_ID_CONTEXT, key.to_ascii_lowercase().as_bytes());
+        Some(Self {
+            backend: Arc::new(backend),
+            key: Arc::new(SealKey::parse(key)?),
+            prefix: format!("{PREFIX}{}", hex::encode(&id[..8])),
+        })
+    }
+
+    pub(super) fn timeline(&self, number: u64) -> Self {
+        Self {
+            prefix: format!("{}/{number}", self.prefix),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn location(&self) -> String {
+        format!("{}/{}", self.backend.location(), self.prefix)
+    }
+
+    /// Runs `work` on a thread that may block.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let own = self.clone();
+        task::spawn_blocking(move || work(&own)).await?
+    }
+
+    fn at<T>(&self, name: &str, work: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {
+        let name = format!("{}/{name}", self.prefix);
+        work(&name).map_err(|why| match why.kind() {
+            ErrorKind::NotFound => io::Error::new(why.kind(), format!("{name} is missing")),
+            kind => io::Error::new(kind, format!("{name}: {why}")),
+        })
+    }
+
+    pub(super) fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        self.at(name, |name| {
+            self.backend
+                .replace(name, &self.key.seal_secret(name.as_bytes(), content))
+        })
+    }
+
+    pub(super) fn get(&self, name: &str) -> io::Result<Vec<u8>> {
+        self.at(name, |name| {
+            let get = || self.backend.get(name, limits::OBJECT_BYTES_MAX);
+            // A restore reads thousands of objects, and S3 fails a request now and then.
+            let sealed = get().or_else(|why| if is_damage(&why) { Err(why) } else { get() })?;
+            let why = "truncated, altered or from another archive";
+            self.key
+                .open_secret(name.as_bytes(), &sealed)
+                .ok_or_else(|| io::Error::new(ErrorKind::InvalidData, why))
+        })
+    }
+
+    /// Reads a MessagePack object. It is authentic, so only a newer format can fail to decode.
+    pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<T> {
+        let content = self.get(name)?;
+        self.at(name, |_| decode(&content).map_err(|_| newer_format()))
+    }
+
+    pub(super) fn list(&self, directory: &str) -> io::Result<Vec<String>> {
+        self.at(directory, |directory| self.backend.list(directory))
+    }
+
+    /// Deletes the objects of `directory` whose numbers are `unwanted`, including interrupted writes, oldest first.
+    pub(super) fn delete_if<const N: usize>(
+        &self,
+        directory: &str,
+        unwanted: impl Fn([u64; N]) -> bool,
+    ) -> io::Result<()> {
+        let numbers = |name: &String| name.split('~').next().and_then(fields::<N>);
+        let mut names = self.list(directory)?;
+        names.retain(|name| numbers(name).is_some_and(&unwanted));
+        names.sort_by_cached_key(numbers);
+        let (mut result, mut locked) = (Ok(()), 0);
+        for name in names {
+            match self.at(&format!("{directory}/{name}"), |name| {
+                self.backend.delete(name)
+            }) {
+                Err(why) if [LOCKED, HIDDEN].contains(&why.kind()) && locked < LOCKED_MAX => {
+                    locked += usize::from(why.kind() == LOCKED);
+                    result = result.and(Err(why));
+                }
+                other => other?,
+            }
+        }
+        result
+    }
+
+    /// The current head, or the saved one of a timeline.
+    pub(super) fn head(&self, saved: Option<u64>) -> io::Result<Head> {
+        let name = saved.map_or_else(|| "head".to_owned(), |number| format!("timelines/{number}"));
+        let head: Head = self.read(&name)?;
+        if head.format > FORMAT {
+            return self.at(&name, |_| Err(newer_format()));
+        }
+        Ok(head)
+    }
+
+    pub(super) fn save_timeline(&self, head: &Head) -> io::Result<()> {
+        self.put(&format!("timelines/{}", head.timeline), &encode(head))
+    }
+
+    /// The timelines that have a saved head, in order.
+    pub(super) fn timelines(&self) -> io::Result<Vec<u64>> {
+        let mut numbers: Vec<u64> = self
+            .list("timelines")?
+            .iter()
+            .filter_map(|name| name.parse().ok())
+            .collect();
+        numbers.sort_unstable();
+        Ok(numbers)
+    }
+}
+
+fn newer_format() -> io::Error {
+    io::Error::new(ErrorKind::Unsupported, "written by a newer version")
+}

@@ -1,0 +1,93 @@
+//! The sound of messages and greetings in mailboxes, as a backup has it: small, and often the only copy of what somebody
+//! wanted. Call recordings are included on request, in the same form.
+//!
+//! It stays sealed with the key in its row. The file of a message is like that of a node: a passage begins at each
+//! multiple of [`chunk::BYTES`].
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+
+use strowger_audio::recording::chunk;
+use strowger_audio::recording::store::Store;
+use strowger_model::ids::RecordingId;
+
+use super::manifest::Manifest;
+
+/// Samples of the sound of each message and greeting that was put on the disk.
+pub(super) type SampleCounts = BTreeMap<RecordingId, u64>;
+
+/// Puts the sound of all messages in a backup into the data folder of a node.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<SampleCounts> {
+    let store = Store::new(data);
+    let mut restored = SampleCounts::new();
+    for file in manifest.voicemails() {
+        let name = Path::new(&file.path).file_name();
+        let id = name.and_then(|name| name.to_str()?.parse::<RecordingId>().ok());
+        let id = id
+            .ok_or_else(|| io::Error::other(format!("{} is not a voicemail message", file.path)))?;
+        for passage in std::fs::read(from.join(&file.path))?.chunks(chunk::BYTES) {
+            store.add(id, passage)?;
+        }
+        store.sync(id)?;
+        let passages = store.chunks(id).into_iter();
+        let samples = passages.map(|(_, place)| u64::from(place.samples)).sum();
+        restored.insert(id, samples);
+    }
+    Ok(restored)
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_cluster::copy::CopyPosition;
+
+    use super::super::manifest::{FORMAT, FileHash};
+    use super::*;
+    use strowger_platform::secrets::Vault;
+
+    #[test]
+    fn message_from_a_backup_has_all_its_passages() {
+        let (backup, data) = (tempfile::tempdir(), tempfile::tempdir());
+        let (backup, data) = (backup.expect("a folder"), data.expect("a folder"));
+        let id = RecordingId(7);
+        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
+        let key = vault.open_audio_key(id, &vault.new_audio_key(id));
+        let key = key.expect("its own");
+        let mut file = chunk::seal(&key, id, 1, 0, &[1; 600]);
+        file.resize(chunk::BYTES, 0);
+        file.extend(chunk::seal(&key, id, 2, 300, &[2; 200]));
+        let path = format!("messages/{id}");
+        std::fs::create_dir(backup.path().join("messages")).expect("writable");
+        std::fs::write(backup.path().join(&path), &file).expect("writable");
+        let manifest = Manifest {
+            format: FORMAT,
+            cluster: String::new(),
+            name: String::new(),
+            node: 1,
+            taken: CopyPosition {
+                term: 1,
+                leader: 1,
+                index: 9,
+            },
+            state_hash: String::new(),
+            feature_level: 1,
+            version: String::new(),
+            taken_at: String::new(),
+            rows: 0,
+            files: vec![FileHash {
+                path,
+                bytes: 0,
+                blake3: String::new(),
+            }],
+        };
+        let restored = restore(&manifest, backup.path(), data.path()).expect("written");
+        assert_eq!(restored, SampleCounts::from([(id, 400)]));
+        let store = Store::new(data.path());
+        let sound = |number| chunk::open(&key, id, &store.read_chunk(id, number)?);
+        assert_eq!(sound(0), Some(vec![1; 600]));
+        assert_eq!(sound(1), Some(vec![2; 200]));
+    }
+}

@@ -1,0 +1,164 @@
+//! The content of attachments, as files outside the Raft log.
+//!
+//! Invariants: a file is written only after its row is committed, so one without a row is garbage once the log entry of
+//! its id is applied. A row gets its hash only after a majority of the voters has synced the file.
+
+mod coverage;
+mod store;
+mod transfer;
+mod upload;
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_cluster::Cluster;
+use strowger_model::conversation::{AttachmentFile, read};
+use strowger_model::ids::AttachmentId;
+use strowger_model::ports::Table;
+use strowger_platform::fault::{OperatorError, code};
+use strowger_supervisor::blocking;
+
+pub use self::store::AttachmentStore;
+pub use self::transfer::AttachmentRequest;
+pub use self::upload::Upload;
+
+/// The attachments of the cluster, seen from one node. Cheap to clone.
+#[derive(Clone)]
+pub struct Attachments {
+    cluster: Cluster,
+    store: Arc<AttachmentStore>,
+}
+
+impl Attachments {
+    /// `data` is the node's data directory.
+    pub fn new(cluster: &Cluster, data: &Path) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            store: Arc::new(AttachmentStore::new(data)),
+        }
+    }
+
+    /// The files of this node.
+    pub fn store(&self) -> &AttachmentStore {
+        &self.store
+    }
+
+    /// The content of an attachment, from its file or its rows. `None` if it is deleted or unfinished.
+    ///
+    /// # Errors
+    /// As [`Attachments::read_file`].
+    pub async fn read(&self, id: AttachmentId) -> Result<Option<Vec<u8>>, OperatorError> {
+        let rows = self.cluster.rows();
+        let stored = blocking(move || {
+            match read::attachment(&*rows, id).and_then(|row| row.content_file()) {
+                Some(file) => (Some(file), None),
+                None => (None, read::inline_attachment(&*rows, id)),
+            }
+        });
+        match stored.await {
+            (Some(file), _) => self.read_file(file).await.map(Some),
+            (None, inline) => Ok(inline),
+        }
+    }
+
+    /// The verified content of a file, from this node or another.
+    ///
+    /// # Errors
+    /// [`code::ATTACHMENT_LOST`] if no node has it, or [`code::ATTACHMENTS_PENDING`] if an unreachable one may.
+    pub async fn read_file(&self, file: AttachmentFile) -> Result<Vec<u8>, OperatorError> {
+        if let Some(content) = self.on_disk(move |own| own.store.get(&file)).await {
+            return Ok(content);
+        }
+        let content = self.fetch(file, Duration::ZERO).await?;
+        let repairing = self.on_disk(move |own| {
+            if let Err(why) = own.write(file.id, &content) {
+                tracing::warn!(id = %file.id, %why, "cannot store attachment");
+            }
+            content
+        });
+        Ok(repairing.await)
+    }
+
+    /// Verifies the local replica, and fetches it if it is missing or corrupt.
+    ///
+    /// # Errors
+    /// As [`Attachments::read_file`], or [`code::ATTACHMENT_NOT_STORED`] if the disk refuses it.
+    pub async fn ensure_replica(&self, file: AttachmentFile) -> Result<(), OperatorError> {
+        if self
+            .on_disk(move |own| own.store.get(&file).is_some())
+            .await
+        {
+            return Ok(());
+        }
+        self.on_disk(|own| own.store.check_space())
+            .await
+            .map_err(not_stored)?;
+        let content = self
+            .fetch(file, crate::recording::limits::ATTACHMENT_PIECE_PAUSE)
+            .await?;
+        self.on_disk(move |own| own.write(file.id, &content))
+            .await
+            .map_err(not_stored)
+    }
+
+    /// The local files whose row is deleted. Blocks.
+    ///
+    /// # Errors
+    /// A directory cannot be listed.
+    pub fn orphans(&self) -> io::Result<Vec<AttachmentId>> {
+        let mut ids = self.store.ids()?;
+        ids.retain(|id| self.is_deleted(*id));
+        Ok(ids)
+    }
+
+    /// Deletes a local file if its row is deleted. Blocks.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn collect(&self, id: AttachmentId) -> io::Result<()> {
+        if self.is_deleted(id) {
+            self.store.delete(id)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// True if the row is certainly gone: this node is neither behind it, nor fenced, nor installing a snapshot. Blocks.
+    pub fn is_deleted(&self, id: AttachmentId) -> bool {
+        let guard = self.cluster.read_guard();
+        let applied = *self.cluster.applied().borrow();
+        id.index() <= applied
+            && self
+                .cluster
+                .rows()
+                .get(Table::Attachment, &id.0.to_be_bytes())
+                .is_none()
+            && !guard.is_cancelled()
+    }
+
+    /// Runs `work` on a thread that may block.
+    pub async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let own = self.clone();
+        blocking(move || work(&own)).await
+    }
+
+    fn write(&self, id: AttachmentId, content: &[u8]) -> io::Result<()> {
+        self.store.check_space()?;
+        self.store.put(id, content)?;
+        // The row may have been deleted during the transfer.
+        self.collect(id)
+    }
+}
+
+fn not_stored(why: impl std::fmt::Display) -> OperatorError {
+    OperatorError::new(
+        code::ATTACHMENT_NOT_STORED,
+        format!("cannot store the attachment: {why}"),
+        "check nodes and disks with `strowger doctor`, and retry",
+    )
+}

@@ -1,0 +1,282 @@
+//! The files of recordings and attachments on this node: one for each, in folders by age.
+//!
+//! A passage always begins at a multiple of [`chunk::BYTES`]. So one that was cut off by the end of
+//! the machine spoils none behind it, and nothing has to be repaired before a file goes on.
+
+use std::collections::BTreeSet;
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::marker::PhantomData;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use parking_lot::Mutex;
+use strowger_media::PASSAGE_BYTES;
+use strowger_model::ids::{AttachmentId, RecordingId};
+use strowger_platform::secrets::AudioKey;
+
+use crate::recording::chunk::{self, ChunkHeader};
+
+/// Bits of a log index by which recordings share a folder: some days of a busy exchange.
+const FOLDER_BITS: u32 = 20;
+const STEP: u64 = chunk::BYTES as u64;
+
+/// The id of a row that owns a file.
+pub trait FileId: Copy + std::fmt::Display {
+    /// The subdirectory of the data directory.
+    const DIRECTORY: &'static str;
+
+    /// The log entry that minted it.
+    fn log_index(self) -> u64;
+}
+
+impl FileId for RecordingId {
+    const DIRECTORY: &'static str = "recordings";
+
+    fn log_index(self) -> u64 {
+        self.index()
+    }
+}
+
+impl FileId for AttachmentId {
+    const DIRECTORY: &'static str = "attachments";
+
+    fn log_index(self) -> u64 {
+        self.index()
+    }
+}
+
+/// A node's files of one kind.
+#[derive(Debug)]
+pub struct FileStore<I> {
+    pub(crate) folder: PathBuf,
+    /// Passages are written one at a time: those of other nodes and our own may be for one file.
+    writing: Mutex<()>,
+    id: PhantomData<I>,
+}
+
+/// The recordings of a node.
+pub type Store = FileStore<RecordingId>;
+
+impl<I: FileId> FileStore<I> {
+    /// The files in a data directory. Their folder is created when first needed.
+    pub fn new(data: &Path) -> Self {
+        Self {
+            folder: data.join(I::DIRECTORY),
+            writing: Mutex::new(()),
+            id: PhantomData,
+        }
+    }
+
+    pub(crate) fn path(&self, id: I) -> PathBuf {
+        let folder = format!("{:08x}", id.log_index() >> FOLDER_BITS);
+        self.folder.join(folder).join(id.to_string())
+    }
+
+    /// The size of a file; `None` if there is none.
+    pub fn file_size(&self, id: I) -> Option<u64> {
+        let file = std::fs::metadata(self.path(id)).ok()?;
+        Some(file.len())
+    }
+
+    /// The folders that hold the files.
+    pub fn dirs(&self) -> Vec<PathBuf> {
+        let folders = std::fs::read_dir(&self.folder).into_iter().flatten();
+        folders.flatten().map(|folder| folder.path()).collect()
+    }
+}
+
+impl Store {
+    /// Adds a passage to a recording. Blocks while it writes.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn add(&self, id: RecordingId, passage: &[u8]) -> io::Result<()> {
+        self.write(id, None, passage)
+    }
+
+    /// Writes a passage over the damaged one with this number. Blocks while it writes.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn replace(&self, id: RecordingId, number: u64, passage: &[u8]) -> io::Result<()> {
+        self.write(id, Some(number), passage)
+    }
+
+    /// Stores a whole recording of two interleaved A-law channels, and returns its length in samples.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn import(&self, id: RecordingId, key: &AudioKey, audio: &[u8]) -> io::Result<u64> {
+        let mut at = 0;
+        for passage in audio.chunks(PASSAGE_BYTES) {
+            self.add(id, &chunk::seal(key, id, 0, at, passage))?;
+            at += passage.len() as u64 / 2;
+        }
+        self.sync(id).map(|()| at)
+    }
+
+    fn write(&self, id: RecordingId, number: Option<u64>, passage: &[u8]) -> io::Result<()> {
+        let path = self.path(id);
+        let _one_at_a_time = self.writing.lock();
+        let mut options = OpenOptions::new();
+        options.write(true).create(true).truncate(false).mode(0o600);
+        let file = options.open(&path).or_else(|why| {
+            if why.kind() != io::ErrorKind::NotFound {
+                return Err(why);
+            }
+            std::fs::create_dir_all(path.parent().unwrap_or(&self.folder))?;
+            options.open(&path)
+        })?;
+        let end = file.metadata()?.len().div_ceil(STEP);
+        file.write_all_at(passage, number.unwrap_or(end).saturating_mul(STEP))
+    }
+
+    /// Waits until all that was written of a recording is on the disk, also if the power fails.
+    ///
+    /// # Errors
+    /// When the disk does not take it, or nothing of the recording is here.
+    pub fn sync(&self, id: RecordingId) -> io::Result<()> {
+        let path = self.path(id);
+        File::open(&path)?.sync_all()?;
+        // The names of a new file and of its folder.
+        for folder in path.ancestors().skip(1).take(2) {
+            File::open(folder)?.sync_all()?;
+        }
+        Ok(())
+    }
+
+    /// The numbers of the passages whose sound is damaged. Reads the whole file.
+    pub fn damaged_chunks(&self, id: RecordingId) -> BTreeSet<u64> {
+        let is_whole = |number: u64| {
+            let passage = self.read_chunk(id, number);
+            passage.is_some_and(|passage| chunk::verified_bytes(id, &passage).is_some())
+        };
+        let numbers = self.chunks(id).into_iter().map(|(number, _)| number);
+        numbers.filter(|number| !is_whole(*number)).collect()
+    }
+
+    /// The passages of a recording that are here, in the order in which they came. The number of each is
+    /// its place in this list of the file, damaged ones counted as well.
+    pub fn chunks(&self, id: RecordingId) -> Vec<(u64, ChunkHeader)> {
+        let Ok(file) = File::open(self.path(id)) else {
+            return Vec::new();
+        };
+        let length = file.metadata().map_or(0, |file| file.len());
+        let place = |number: u64| {
+            let mut head = [0; chunk::HEAD];
+            file.read_exact_at(&mut head, number * STEP).ok()?;
+            Some((number, ChunkHeader::parse(id, &head)?))
+        };
+        (0..length.div_ceil(STEP)).filter_map(place).collect()
+    }
+
+    /// The passage with this number, not checked; `None` if it is not here.
+    pub fn read_chunk(&self, id: RecordingId, number: u64) -> Option<Vec<u8>> {
+        let file = File::open(self.path(id)).ok()?;
+        let length = file.metadata().ok()?.len();
+        let from = number.checked_mul(STEP)?;
+        let bytes = usize::try_from(length.checked_sub(from)?.min(STEP)).ok()?;
+        let mut passage = vec![0; bytes];
+        file.read_exact_at(&mut passage, from).ok()?;
+        Some(passage)
+    }
+
+    /// The recordings of which something is in one of these folders.
+    pub fn list_dir(folder: &Path) -> Vec<RecordingId> {
+        let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+        files
+            .filter_map(|file| file.file_name().to_str()?.parse().ok())
+            .collect()
+    }
+
+    /// Deletes the sound of a recording on this node.
+    pub fn remove(&self, id: RecordingId) {
+        let path = self.path(id);
+        let _one_at_a_time = self.writing.lock();
+        if let Err(why) = std::fs::remove_file(&path) {
+            tracing::warn!(%id, %why, "cannot delete recording");
+        }
+        // It stays as long as other recordings are in it.
+        let _ = std::fs::remove_dir(path.parent().unwrap_or(&self.folder));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use strowger_platform::secrets::{AudioKey, Vault};
+
+    fn key(id: RecordingId) -> AudioKey {
+        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
+        let sealed = vault.new_audio_key(id);
+        vault.open_audio_key(id, &sealed).expect("its own")
+    }
+
+    #[test]
+    fn a_damaged_passage_is_found_and_replaced() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store = Store::new(folder.path());
+        let id = RecordingId(9);
+        let key = key(id);
+        let passages = [0, 300, 600].map(|at| chunk::seal(&key, id, 1, at, &[7; 600]));
+        for passage in &passages {
+            store.add(id, passage).expect("written");
+        }
+        assert_eq!(store.damaged_chunks(id), BTreeSet::new());
+        let mut damaged = passages[1].clone();
+        damaged[chunk::HEAD + 99] ^= 1;
+        store.replace(id, 1, &damaged).expect("written");
+        assert_eq!(store.damaged_chunks(id), BTreeSet::from([1]));
+        assert_eq!(store.chunks(id).len(), 3, "its header is sound");
+        store.replace(id, 1, &passages[1]).expect("written");
+        store.sync(id).expect("a disk");
+        assert_eq!(store.damaged_chunks(id), BTreeSet::new());
+        assert_eq!(
+            (store.chunks(id).len(), store.file_size(RecordingId(5))),
+            (3, None)
+        );
+    }
+
+    #[test]
+    fn a_passage_cut_off_spoils_no_other() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store = Store::new(folder.path());
+        let (id, other) = (RecordingId(1 << 40), RecordingId(5));
+        let key = key(id);
+        let sound = vec![7; 600];
+        for at in [0, 300] {
+            let passage = chunk::seal(&key, id, 1, at, &sound);
+            store.add(id, &passage).expect("written");
+        }
+        let torn = chunk::seal(&key, id, 1, 600, &sound);
+        store.add(id, &torn[..100]).expect("written");
+        let last = chunk::seal(&key, id, 2, 900, &sound);
+        store.add(id, &last).expect("written");
+        let read = |number| {
+            let passage = store.read_chunk(id, number).expect("it is here");
+            chunk::open(&key, id, &passage).map(|sound| sound.len())
+        };
+        assert_eq!(
+            [0, 1, 2, 3].map(read),
+            [Some(600), Some(600), None, Some(600)]
+        );
+        let places = store.chunks(id).into_iter();
+        let places: Vec<_> = places
+            .map(|(n, place)| (n, place.epoch, place.at))
+            .collect();
+        assert_eq!(places, [(0, 1, 0), (1, 1, 300), (2, 1, 600), (3, 2, 900)]);
+        assert_eq!(store.read_chunk(id, 4), None);
+        store.add(other, &last).expect("written");
+        let all = || -> BTreeSet<RecordingId> {
+            let folders = store.dirs().into_iter();
+            folders
+                .flat_map(|folder| Store::list_dir(&folder))
+                .collect()
+        };
+        assert_eq!(all(), BTreeSet::from([other, id]));
+        store.remove(id);
+        assert_eq!(all(), BTreeSet::from([other]));
+        assert!(store.chunks(id).is_empty());
+    }
+}

@@ -1,0 +1,440 @@
+//! Folders of words: everything that a language needs so that values can be said in it, without a line of code.
+//!
+//! Such a folder has the file `words` with the name of each word and its text, the file `rules` that puts them together,
+//! and, if somebody has spoken them, recordings. The file `said` has examples, which are compared with what the rules
+//! make. `docs/operators/prompt-languages.md` describes them.
+//! The program brings the folders of `node/sounds`; a site may have others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_model::ivr::number_rules::{JOINT, NUMBER, NumberRules};
+use strowger_model::ivr::numerals::{COUNT, quantity_rules};
+use strowger_model::ivr::prompt_set::join_words;
+use strowger_model::ivr::value::{ValueKind, spell_out};
+
+use crate::speech::{limits, system_prompts};
+
+/// The text of a system prompt that a language does not need.
+const OMITTED: &str = "-";
+
+/// The files of a folder that are texts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PromptSetFiles<'t> {
+    /// The rules, see [`NumberRules`].
+    pub rules: &'t str,
+    /// A line for each word: its name, and its text if that is another one.
+    pub words: &'t str,
+    /// Examples, such as `number 12 = twelve`.
+    pub said: &'t str,
+}
+
+macro_rules! folder {
+    ($language:literal) => {
+        PromptSetFiles {
+            rules: include_str!(concat!("../../../../sounds/", $language, "/rules")),
+            words: include_str!(concat!("../../../../sounds/", $language, "/words")),
+            said: include_str!(concat!("../../../../sounds/", $language, "/said")),
+        }
+    };
+}
+
+/// The folders that are part of the program, by the code of their language.
+pub const FOLDERS: [(&str, PromptSetFiles<'static>); 3] = [
+    ("en", folder!("en")),
+    ("zh", folder!("zh")),
+    ("de", folder!("de")),
+];
+
+/// The folder of the program for a language.
+pub fn built_in_files(code: &str) -> Option<PromptSetFiles<'static>> {
+    let found = FOLDERS.into_iter().find(|(known, _)| *known == code);
+    found.map(|(_, folder)| folder)
+}
+
+/// The lines of a file that say something, with their numbers.
+fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines = (1..).zip(text.lines().map(str::trim));
+    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+}
+
+/// The names of all words in a file `words`, with their texts.
+pub fn parse_words(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    lines(text).map(|(_, line)| line.split_once(' ').unwrap_or((line, line)))
+}
+
+/// A mistake in a folder of words.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{file}:{line}: {what}")]
+pub struct PromptSetError {
+    /// The name of the file.
+    pub file: &'static str,
+    /// The line, from 1.
+    pub line: usize,
+    /// The reason why it is wrong.
+    pub what: String,
+}
+
+impl PromptSetError {
+    fn of_rules(line: usize, what: String) -> Self {
+        let file = "rules";
+        Self { file, line, what }
+    }
+}
+
+/// Refuses a file `words` with very many words, or very long ones.
+fn check_size(text: &str) -> Result<(), PromptSetError> {
+    let letters = limits::TEXT_LETTERS_MAX;
+    for (count, (line, word)) in (1..).zip(lines(text)) {
+        let what = if count > limits::FOLDER_WORDS_MAX {
+            format!("more than {} words", limits::FOLDER_WORDS_MAX)
+        } else if word.chars().count() > letters {
+            format!("the word is longer than {letters} characters")
+        } else {
+            continue;
+        };
+        let file = "words";
+        return Err(PromptSetError { file, line, what });
+    }
+    Ok(())
+}
+
+/// The words and rules of a folder.
+pub struct PromptSet<'t> {
+    rules: NumberRules<'t>,
+    words: BTreeMap<&'t str, &'t str>,
+}
+
+impl<'t> PromptSet<'t> {
+    /// Reads a folder, and compares its examples with what the rules make.
+    ///
+    /// # Errors
+    /// The first mistake.
+    pub fn parse(folder: &PromptSetFiles<'t>) -> Result<Self, PromptSetError> {
+        let rules = NumberRules::parse(folder.rules);
+        let rules =
+            rules.map_err(|mistake| PromptSetError::of_rules(mistake.line, mistake.what))?;
+        check_size(folder.words)?;
+        let own = Self {
+            rules,
+            words: parse_words(folder.words).collect(),
+        };
+        for (line, example) in lines(folder.said) {
+            let told = own.check(example);
+            told.map_err(|what| PromptSetError {
+                file: "said",
+                line,
+                what,
+            })?;
+        }
+        Ok(own)
+    }
+
+    /// Compares an example with what the rules make of its value.
+    fn check(&self, example: &str) -> Result<(), String> {
+        let parts = example.split_once(" = ");
+        let parts = parts.and_then(|(value, wanted)| {
+            let (kind, value) = value.split_once(' ')?;
+            Some((ValueKind::parse(kind)?, value, wanted.trim()))
+        });
+        let Some((kind, value, wanted)) = parts else {
+            return Err("expected an example such as `number 12 = twelve`".to_owned());
+        };
+        match self.in_writing(kind, value) {
+            Some(said) if said == wanted => Ok(()),
+            Some(said) => Err(format!("the rules render {value} as \"{said}\"")),
+            None => Err(format!("the rules cannot render {value}")),
+        }
+    }
+
+    /// A value in writing; `None` if the rules do not say it.
+    fn in_writing(&self, kind: ValueKind, value: &str) -> Option<String> {
+        let words = spell_out(&self.rules, kind, value)?.into_iter();
+        let texts = words.map(|name| self.words.get(name).copied().unwrap_or(name));
+        Some(join_words(texts))
+    }
+
+    /// The words that values of this kind need, with their texts.
+    ///
+    /// # Errors
+    /// The rules for such values are missing or say two numbers alike, or one of their words is missing.
+    pub fn required_words(
+        &self,
+        kind: ValueKind,
+    ) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
+        let mut names: BTreeSet<&'t str> = BTreeSet::new();
+        for set in kind.required_rules() {
+            if !self.rules.has_set(set) {
+                let what = format!("unknown rule set `%{set}`");
+                return Err(PromptSetError::of_rules(1, what));
+            }
+            names.extend(self.rules.vocabulary(set));
+        }
+        for set in kind.optional_rules() {
+            names.extend(self.rules.vocabulary(set));
+        }
+        match kind {
+            ValueKind::Text | ValueKind::Digits => names.extend(self.told_apart(0..=9)?),
+            ValueKind::Number | ValueKind::Money(_) => {
+                self.told_apart((0..=110).chain([200, 999, 1_000, 1_001, 10_000, 1_000_000]))?;
+            }
+            ValueKind::Date | ValueKind::Time => {}
+        }
+        if kind == ValueKind::Digits {
+            let is_letter = |name: &&str| matches!(name.as_bytes(), [b'a'..=b'z']);
+            names.extend(self.words.keys().copied().filter(is_letter));
+        }
+        let found = names.into_iter().map(|name| match self.words.get(name) {
+            Some(text) => Ok((name, *text)),
+            None => Err(PromptSetError {
+                file: "words",
+                line: 1,
+                what: format!("the rules refer to the missing word `{name}`"),
+            }),
+        });
+        found.collect()
+    }
+
+    /// The words that the system prompts need, with their texts.
+    ///
+    /// # Errors
+    /// A required prompt, a number word or a rule for numbers is missing.
+    pub fn prompt_pack(&self) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
+        let mut names = self.rules.vocabulary(NUMBER);
+        names.extend(self.rules.vocabulary(COUNT));
+        for name in system_prompts::names() {
+            match (system_prompts::optional(name), self.text(name)) {
+                (Some(_), None) => continue,
+                // The stored pack could not tell it from a prompt that falls back to English.
+                (Some(_), Some(OMITTED)) => {
+                    return Err(PromptSetError {
+                        file: "words",
+                        line: 1,
+                        what: format!(
+                            "`{name}` cannot be omitted with `-`: give it a text, or remove its line"
+                        ),
+                    });
+                }
+                _ => {}
+            }
+            names.insert(name);
+            names.extend(self.rules.vocabulary(&quantity_rules(name)));
+        }
+        let missing: Vec<&str> = names
+            .iter()
+            .copied()
+            .filter(|name| self.text(name).is_none())
+            .collect();
+        if !missing.is_empty() {
+            let what = format!("the prompt pack lacks {}", missing.join(", "));
+            return Err(PromptSetError {
+                file: "words",
+                line: 1,
+                what,
+            });
+        }
+        self.told_apart(0..=110)?;
+        let texts = names
+            .into_iter()
+            .filter_map(|name| Some((name, self.text(name)?)));
+        Ok(texts.filter(|(_, text)| *text != OMITTED).collect())
+    }
+
+    /// The words of these numbers. Rules say every number above their last one by that, so two numbers that are said
+    /// alike tell that one rule is missing.
+    fn told_apart(
+        &self,
+        numbers: impl IntoIterator<Item = u64>,
+    ) -> Result<BTreeSet<&'t str>, PromptSetError> {
+        let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
+        for number in numbers {
+            let Some(words) = self.rules.spell_out(NUMBER, number) else {
+                let what = format!("`%{NUMBER}` cannot render {number}");
+                return Err(PromptSetError::of_rules(1, what));
+            };
+            all.extend(words.iter().copied().filter(|word| *word != JOINT));
+            if let Some(other) = known.insert(words, number) {
+                let what = format!("`%{NUMBER}` renders {number} the same as {other}");
+                return Err(PromptSetError::of_rules(1, what));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The text of a word.
+    pub fn text(&self, name: &str) -> Option<&'t str> {
+        self.words.get(name).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_model::ivr::feature_code_result::ReportPhrase;
+    use strowger_model::ivr::value::Currency;
+    use strowger_model::voicemail::prompts::VoicemailPrompt;
+
+    use super::*;
+    use crate::speech::prompt_pack::Phrase;
+
+    /// Examples that each language has at least.
+    const EXAMPLES: usize = 60;
+
+    #[test]
+    fn values_are_said_as_each_folder_has_them() {
+        for (code, folder) in FOLDERS {
+            let lexicon = PromptSet::parse(&folder).unwrap_or_else(|why| panic!("{code}/{why}"));
+            let examples = lines(folder.said).count();
+            assert!(examples >= EXAMPLES, "{code}: {examples}");
+            for (_, kind) in ValueKind::WORDS {
+                let needed = lexicon.required_words(kind);
+                let needed = needed.unwrap_or_else(|why| panic!("{code}/{why}"));
+                assert!(needed.len() >= 10, "{code} {kind:?}: {needed:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn german_system_prompts_agree_in_gender() {
+        let german = PromptSet::parse(&built_in_files("de").expect("built in")).expect("valid");
+        let pack = german.prompt_pack().expect("complete");
+        let said = |phrase: Phrase<'_>| {
+            join_words(
+                phrase
+                    .prompt_names(&german.rules)
+                    .into_iter()
+                    .map(|name| pack[name]),
+            )
+        };
+        let count = [VoicemailPrompt::Count { new: 1, heard: 2 }];
+        assert_eq!(
+            said(Phrase::Voicemail(&count)),
+            "Sie haben eine neue Nachricht. zwei alte Nachrichten."
+        );
+        assert_eq!(
+            said(Phrase::Report(&ReportPhrase::Waiting(1))),
+            "ein Anrufer wartet."
+        );
+    }
+
+    #[test]
+    fn incomplete_prompt_pack_lists_what_it_lacks() {
+        let german = built_in_files("de").expect("built in");
+        let words = german
+            .words
+            .replace("\nmail-pin ", "\n#")
+            .replace("\nclosed ", "\n#");
+        let lexicon = PromptSet::parse(&PromptSetFiles {
+            words: &words,
+            ..german
+        })
+        .expect("valid");
+        let error = lexicon.prompt_pack().expect_err("incomplete");
+        assert_eq!(error.what, "the prompt pack lacks closed, mail-pin");
+    }
+
+    #[test]
+    fn a_pack_may_lack_optional_prompts() {
+        let german = built_in_files("de").expect("built in");
+        let has_prompt = |line: &str| {
+            let words = german.words.replace("\nnight-on ", &format!("\n{line}\n#"));
+            let lexicon = PromptSet::parse(&PromptSetFiles {
+                words: &words,
+                ..german
+            })?;
+            lexicon
+                .prompt_pack()
+                .map(|pack| pack.contains_key("night-on"))
+        };
+        assert_eq!(has_prompt(""), Ok(false));
+        assert_eq!(has_prompt("night-on Gute Nacht."), Ok(true));
+        assert!(has_prompt("night-on -").is_err());
+    }
+
+    #[test]
+    fn amounts_need_only_the_rules_of_their_currency() {
+        let german = built_in_files("de").expect("it is part of the program");
+        let rules = german.rules.replace("%usd:", "%others:");
+        let folder = PromptSetFiles {
+            rules: &rules,
+            said: "",
+            ..german
+        };
+        let lexicon = PromptSet::parse(&folder).expect("valid");
+        let needed = |currency| lexicon.required_words(ValueKind::Money(Some(currency)));
+        assert!(needed(Currency::Eur).is_ok());
+        let told = needed(Currency::Usd).expect_err("no rules");
+        assert_eq!(told.to_string(), "rules:1: unknown rule set `%usd`");
+    }
+
+    #[test]
+    fn mistakes_in_a_folder_name_file_and_line() {
+        let right = PromptSetFiles {
+            rules: "%number: zéro; un; deux;",
+            words: "zéro\nun\ndeux",
+            said: "# Numbers\nnumber 2 = deux\n",
+        };
+        assert!(PromptSet::parse(&right).is_ok());
+        for (folder, wanted) in [
+            (
+                PromptSetFiles {
+                    rules: "%number",
+                    ..right
+                },
+                "rules:1: expected a colon",
+            ),
+            (
+                PromptSetFiles {
+                    said: "number 1 = une",
+                    ..right
+                },
+                "said:1: the rules render 1 as \"un\"",
+            ),
+            (
+                PromptSetFiles {
+                    said: "\nnumber x = une",
+                    ..right
+                },
+                "said:2: the rules cannot render x",
+            ),
+            (
+                PromptSetFiles {
+                    said: "one = un",
+                    ..right
+                },
+                "said:1: expected an example",
+            ),
+        ] {
+            let told = PromptSet::parse(&folder).map(|_| ()).expect_err(wanted);
+            assert!(told.to_string().starts_with(wanted), "{told}");
+        }
+        let (long, many) = (limits::TEXT_LETTERS_MAX + 1, limits::FOLDER_WORDS_MAX + 1);
+        for (words, line) in [("x".repeat(long), 1), ("x\n".repeat(many), many)] {
+            let large = PromptSetFiles {
+                words: &words,
+                ..right
+            };
+            let told = PromptSet::parse(&large).map(|_| ()).expect_err("large");
+            assert_eq!((told.file, told.line), ("words", line), "{told}");
+        }
+        let lexicon = PromptSet::parse(&right).expect("valid");
+        let told = lexicon
+            .required_words(ValueKind::Date)
+            .expect_err("no rules");
+        assert_eq!(told.to_string(), "rules:1: unknown rule set `%date`");
+        let told = lexicon.required_words(ValueKind::Digits).expect_err("no 3");
+        assert_eq!(
+            told.to_string(),
+            "rules:1: `%number` renders 3 the same as 2"
+        );
+        let short = PromptSetFiles {
+            rules: "%number: 0: =%digits=;\n%digits: 0; 1; 2; 3; 4; 5; 6; 7; 8; 9;",
+            words: "0 zéro",
+            said: "",
+        };
+        let lexicon = PromptSet::parse(&short).expect("valid");
+        let told = lexicon.required_words(ValueKind::Text).expect_err("no 1");
+        assert_eq!(
+            told.to_string(),
+            "words:1: the rules refer to the missing word `1`"
+        );
+    }
+}

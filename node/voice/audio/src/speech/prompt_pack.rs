@@ -1,0 +1,85 @@
+//! System prompts from a site's prompt pack: the built-in sentences, with the pack's recordings and number rules.
+
+use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
+use strowger_model::ivr::number_rules::NumberRules;
+use strowger_model::ivr::numerals::Numerals;
+use strowger_model::ivr::prompt_set::CustomPromptSet;
+use strowger_model::ivr::speech::{self, Announcement, Language, PromptToken};
+use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
+
+use crate::speech::limits;
+use crate::speech::sounds::AudioCache;
+use crate::speech::system_prompts::{self, SystemPrompts};
+
+/// Optional prompts that only add a choice to a menu. Leaving them out is better than a change of language.
+const MENU_HINTS: [PromptToken; 3] = ["mail-operator", "mail-keep-choice", "mail-options-choice"];
+
+/// Something that is said with system prompts.
+#[derive(Clone, Copy, Debug)]
+pub enum Phrase<'a> {
+    /// A queue, conference or after-hours announcement.
+    Announcement(&'a Announcement),
+    /// Voicemail prompts.
+    Voicemail(&'a [VoicemailPrompt]),
+    /// Part of the result of a feature code.
+    Report(&'a ReportPhrase),
+}
+
+impl Phrase<'_> {
+    /// The names of its recordings.
+    pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
+        match self {
+            Self::Announcement(announcement) => {
+                speech::announcement_prompts(language, announcement)
+            }
+            Self::Voicemail(all) => all
+                .iter()
+                .flat_map(|one| voicemail_prompt_names(language, one))
+                .collect(),
+            Self::Report(said) => report_prompts(language, said),
+        }
+    }
+
+    /// Its samples, without the prompts that the pack omits. `None` if nothing is left, if this node lacks a
+    /// recording, or if they are too long.
+    pub fn render(
+        self,
+        pack: &CustomPromptSet,
+        sounds: &AudioCache,
+        built_in: &SystemPrompts,
+    ) -> Option<Vec<i16>> {
+        let rules = NumberRules::parse(&pack.rules).ok()?;
+        let mut samples = Vec::new();
+        for name in self.prompt_names(&rules) {
+            if let Some(word) = pack.words.get(name) {
+                samples.extend_from_slice(sounds.clip(word.sound)?.pcm());
+            } else if let Some(word) = english_fallback(name) {
+                samples.extend(built_in.render_words(Language::En, &[word]));
+            }
+            if samples.len() > limits::TEXT_SAMPLES_MAX {
+                return None;
+            }
+        }
+        (!samples.is_empty()).then_some(samples)
+    }
+}
+
+/// The English prompt that stands in for one that a pack lacks.
+fn english_fallback(name: &str) -> Option<PromptToken> {
+    system_prompts::optional(name).filter(|name| !MENU_HINTS.contains(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn english_replaces_neither_omitted_fragments_nor_menu_hints() {
+        assert_eq!(english_fallback("night-on"), Some("night-on"));
+        assert_eq!(english_fallback("in-line"), None);
+        for hint in MENU_HINTS {
+            assert!(system_prompts::optional(hint).is_some(), "{hint}");
+            assert_eq!(english_fallback(hint), None);
+        }
+    }
+}

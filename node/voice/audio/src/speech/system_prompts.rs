@@ -1,0 +1,527 @@
+//! The announcements that are part of the program, and sentences put together from them.
+//!
+//! `node/sounds` has a folder for each language, with recordings for the two in which the exchange speaks by itself. The
+//! file `words` says what each of them says.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::OnceLock;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use strowger_media::Clip;
+use strowger_model::ids::BlobId;
+use strowger_model::ivr::prompt_set::{CustomPromptSet, join_words};
+use strowger_model::ivr::speech::{Language, PromptToken};
+use strowger_model::ivr::text::{TextPart, TextSpec};
+use strowger_model::ivr::value::{self, ValueKind};
+use strowger_model::site::Site;
+use tracing::warn;
+
+use crate::speech::lexicon;
+use crate::speech::prompt_pack::Phrase;
+
+/// Said instead of a value that could not be spoken in time.
+pub const NOT_SPOKEN: PromptToken = "not-spoken";
+
+/// The recordings of one language: word and WAV file.
+macro_rules! recordings {
+    ($language:literal, $($word:literal)*) => {
+        &[$((
+            $word,
+            include_bytes!(concat!("../../../../sounds/", $language, "/", $word, ".wav")).as_slice(),
+        )),*]
+    };
+}
+
+/// The recordings of a language's words for values, followed by those of the system prompts.
+macro_rules! with_system_prompts {
+    ($language:literal, $($word:literal)*) => {
+        recordings!($language, $($word)*
+            "not-spoken" "position" "in-line" "wait" "less-than-a-minute" "minute" "minutes" "press"
+            "for-callback" "for-adverts" "to-leave" "callback-kept" "caller-left" "closed"
+            "pin-wrong" "pin-refused" "room-full" "mail-greeting" "mail-saved" "mail-unsaved"
+            "mail-full" "mail-pin" "mail-nothing" "mail-you-have" "mail-new-message"
+            "mail-new-messages" "mail-old-message" "mail-old-messages" "mail-from"
+            "mail-from-unknown" "mail-choices" "mail-deleted" "mail-dial" "mail-passed-on"
+            "mail-refused" "mail-no-more" "mail-speak" "mail-greeting-saved" "sound-missing"
+            "not-called" "no-agent" "opt-out-offer" "opted-out" "agent-none" "agent-signed-out"
+            "agent-ready" "agent-paused" "agent-wrap-up" "agent-choose-outcome" "agent-no-phone"
+            "agent-in-call" "agent-afterwards" "agent-outcome" "agent-help-called"
+            "agent-no-last-caller" "agent-caller-waits" "agent-callers-wait" "forwards-to"
+            "forward-ended" "forwards-ended" "phone-silent" "phone-rings"
+            // Optional in prompt packs.
+            "mail-operator" "mail-silent" "mail-keep-choice" "mail-kept" "mail-options-choice"
+            "mail-options" "mail-temporary-active" "mail-temporary-choice" "mail-new-pin"
+            "mail-repeat-pin" "mail-pin-changed" "mail-pin-unchanged" "mail-shared" "night-on"
+            "night-off" "park-slot" "echo-test" "room-waiting" "room-locked" "room-unlocked"
+            "room-muted" "room-unmuted" "room-all-muted" "room-all-unmuted" "room-removed"
+            "room-ended" "confirm-call" "follow-me-on" "follow-me-off" "room-moderator-pin"
+            "party-busy" "party-unavailable" "call-failed" "try-later" "extension-invalid"
+            "directory-first" "directory-last" "directory-both" "directory-choice"
+            "directory-no-match" "directory-no-more"
+        )
+    };
+}
+
+/// Later prompts are optional in a prompt pack, so that adding one invalidates no site.
+const LAST_REQUIRED: PromptToken = "phone-rings";
+
+const EN: &[(PromptToken, &[u8])] = with_system_prompts!("en",
+    "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "11" "12" "13" "14" "15" "16" "17" "18" "19" "20"
+    "30" "40" "50" "60" "70" "80" "90" "hundred" "thousand" "million" "billion" "and" "minus"
+    "point" "first" "second" "third" "fourth" "fifth" "sixth" "seventh" "eighth" "ninth" "tenth"
+    "eleventh" "twelfth" "thirteenth" "fourteenth" "fifteenth" "sixteenth" "seventeenth"
+    "eighteenth" "nineteenth" "twentieth" "thirtieth" "january" "february" "march" "april" "may"
+    "june" "july" "august" "september" "october" "november" "december" "oh" "am" "pm" "dollar"
+    "dollars" "euro" "euros" "yuan" "cent" "cents" "a" "b" "c" "d" "e" "f" "g" "h" "i" "j" "k" "l"
+    "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z");
+
+const ZH: &[(PromptToken, &[u8])] = with_system_prompts!("zh",
+    "0" "1" "2" "3" "4" "5" "6" "7" "8" "9" "10" "two" "hundred" "thousand" "ten-thousand"
+    "hundred-million" "minus" "point" "month" "day" "night" "morning" "noon" "afternoon" "evening"
+    "yuan" "jiao" "fen" "dollars" "cents" "euros" "euro-cents" "a" "b" "c" "d" "e" "f" "g" "h" "i"
+    "j" "k" "l" "m" "n" "o" "p" "q" "r" "s" "t" "u" "v" "w" "x" "y" "z");
+
+/// The names of the system prompts. In the list of recordings they follow the words for values.
+pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
+    EN.iter()
+        .map(|(word, _)| *word)
+        .skip_while(|word| *word != NOT_SPOKEN)
+        .skip(1)
+}
+
+/// The system prompt of this name, if a prompt pack may lack it.
+pub(crate) fn optional(name: &str) -> Option<PromptToken> {
+    names()
+        .skip_while(|word| *word != LAST_REQUIRED)
+        .skip(1)
+        .find(|word| *word == name)
+}
+
+/// The recordings of a language.
+fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
+    match language {
+        Language::En | Language::Pack(_) => EN,
+        Language::Zh => ZH,
+    }
+}
+
+/// The words of a recording, in writing.
+fn written(language: Language, word: PromptToken) -> Option<&'static str> {
+    let folder = lexicon::built_in_files(language.as_str())?;
+    let mut words = lexicon::parse_words(folder.words);
+    words.find_map(|(name, text)| (name == word).then_some(text))
+}
+
+/// A value as it is said in this time zone: a date or time may come with another one.
+fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
+    if !matches!(kind, ValueKind::Date | ValueKind::Time) {
+        return value.into();
+    }
+    let moment: Option<Timestamp> = value.trim().parse().ok();
+    match moment.zip(TimeZone::get(timezone).ok()) {
+        Some((moment, zone)) => moment.to_zoned(zone).datetime().to_string().into(),
+        None => value.into(),
+    }
+}
+
+/// The recorded words of a value in this time zone. `None` if a voice has to speak it.
+pub fn value_prompts(
+    language: Option<Language>,
+    (kind, value): (ValueKind, &str),
+    timezone: &str,
+) -> Option<Vec<PromptToken>> {
+    value::value_prompts(language?, kind, &local(kind, value, timezone))
+}
+
+/// The sounds of a value in words of a site, in this time zone. `None` if a voice has to speak it.
+pub fn custom_value_prompts(
+    own: &CustomPromptSet,
+    (kind, value): (ValueKind, &str),
+    timezone: &str,
+) -> Option<Vec<BlobId>> {
+    own.audio_for(kind, &local(kind, value, timezone))
+}
+
+/// A text as a caller with these values hears it, in writing.
+pub fn render_text(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
+    written_text(text, values, (timezone, None))
+}
+
+/// The same for a text of this site, whose values may be said in words of its own.
+pub fn render_site_text(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
+    let language = text.own_words.as_ref();
+    let own = language.and_then(|language| site.own_words.get(language));
+    written_text(text, values, (&site.timezone, own))
+}
+
+fn written_text(
+    text: &TextSpec,
+    values: &BTreeMap<String, String>,
+    (timezone, own): (&str, Option<&CustomPromptSet>),
+) -> String {
+    let said = |kind: ValueKind, value: &str| {
+        let own = own.and_then(|own| own.spell_out(kind, &local(kind, value, timezone)));
+        own.or_else(|| {
+            let words = value_prompts(text.language, (kind, value), timezone)?.into_iter();
+            let language = text.language.unwrap_or_default();
+            Some(join_words(
+                words.map(|word| written(language, word).unwrap_or(word)),
+            ))
+        })
+    };
+    let part = |part: &TextPart| match part {
+        TextPart::Fixed { words, .. } => words.clone(),
+        TextPart::Value { name, kind } => {
+            let value = values.get(name).map_or("", String::as_str);
+            said(*kind, value).unwrap_or_else(|| value.to_owned())
+        }
+    };
+    text.parts.iter().map(part).collect()
+}
+
+/// The recordings. Each is decoded when it is first said: a node that starts has talks to connect, and nobody
+/// should wait in silence for words that may never be needed.
+pub struct SystemPrompts {
+    recordings: HashMap<(Language, PromptToken), Recording>,
+}
+
+struct Recording {
+    wav: &'static [u8],
+    /// Holds `None` if the file cannot be read.
+    decoded: OnceLock<Option<Clip>>,
+}
+
+impl SystemPrompts {
+    /// Lists the recordings of all languages.
+    pub fn load() -> Self {
+        let mut recordings = HashMap::new();
+        for language in Language::ALL {
+            for &(word, wav) in recorded(language) {
+                let decoded = OnceLock::new();
+                recordings.insert((language, word), Recording { wav, decoded });
+            }
+        }
+        Self { recordings }
+    }
+
+    /// The sound of a word; `None` if it has no recording.
+    fn clip(&self, language: Language, word: PromptToken) -> Option<&Clip> {
+        let recording = self.recordings.get(&(language, word))?;
+        let decode = || {
+            Clip::from_wav(recording.wav)
+                .inspect_err(|why| warn!(?language, word, %why, "cannot read system prompt"))
+                .ok()
+        };
+        recording.decoded.get_or_init(decode).as_ref()
+    }
+
+    /// A phrase in a built-in language, in samples.
+    pub fn render_phrase(&self, language: Language, phrase: Phrase<'_>) -> Vec<i16> {
+        self.render_words(language, &phrase.prompt_names(language))
+    }
+
+    /// These words as one sound, in samples. A word without a recording is left out.
+    pub fn render_words(&self, language: Language, words: &[PromptToken]) -> Vec<i16> {
+        let clips = words.iter().filter_map(|word| self.clip(language, word));
+        clips.flat_map(Clip::pcm).copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_model::ivr::feature_code_result::{ReportPhrase, report_prompts};
+    use strowger_model::ivr::numerals::number;
+    use strowger_model::ivr::speech::{
+        Announcement, DtmfDigit, QueueAnnouncement, announcement_prompts,
+    };
+    use strowger_model::voicemail::prompts::{VoicemailPrompt, voicemail_prompt_names};
+
+    use super::*;
+
+    fn value(language: Language, kind: &str, value: &str) -> Vec<PromptToken> {
+        let kind = ValueKind::parse(kind).expect(kind);
+        value_prompts(Some(language), (kind, value), "UTC").expect("words")
+    }
+
+    /// The day or minute with this number, in a year or day.
+    fn value_at(language: Language, kind: &str, n: i64) -> Vec<PromptToken> {
+        let unit = if kind == "date" { 86_400 } else { 60 };
+        // The year 2028 has 366 days.
+        let moment = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
+        value(language, kind, &moment.expect("a time").to_string())
+    }
+
+    /// Everything that is said in a mailbox.
+    fn of_mailboxes() -> Vec<VoicemailPrompt> {
+        let count = |new, heard| VoicemailPrompt::Count { new, heard };
+        vec![
+            VoicemailPrompt::Greeting,
+            VoicemailPrompt::Saved,
+            VoicemailPrompt::Unsaved,
+            VoicemailPrompt::Full,
+            VoicemailPrompt::Pin,
+            count(0, 0),
+            count(1, 1),
+            count(2, 2),
+            VoicemailPrompt::From("1002".to_owned()),
+            VoicemailPrompt::From(String::new()),
+            VoicemailPrompt::Choices,
+            VoicemailPrompt::Deleted,
+            VoicemailPrompt::Dial,
+            VoicemailPrompt::PassedOn,
+            VoicemailPrompt::Refused,
+            VoicemailPrompt::NoMore,
+            VoicemailPrompt::Speak,
+            VoicemailPrompt::GreetingSaved,
+            VoicemailPrompt::Missing,
+        ]
+    }
+
+    /// Everything that is said after feature codes.
+    fn of_codes() -> Vec<ReportPhrase> {
+        vec![
+            ReportPhrase::Refused,
+            ReportPhrase::NoAgent,
+            ReportPhrase::SignedOut,
+            ReportPhrase::Ready,
+            ReportPhrase::Paused,
+            ReportPhrase::WrapUp,
+            ReportPhrase::ChooseOutcome,
+            ReportPhrase::NoPhone,
+            ReportPhrase::InCall,
+            ReportPhrase::Afterwards,
+            ReportPhrase::Outcome,
+            ReportPhrase::HelpCalled,
+            ReportPhrase::NoLastCaller,
+            ReportPhrase::Waiting(1),
+            ReportPhrase::Waiting(2),
+            ReportPhrase::ForwardsTo,
+            ReportPhrase::ForwardEnded,
+            ReportPhrase::ForwardsEnded,
+            ReportPhrase::Silent,
+            ReportPhrase::Rings,
+        ]
+    }
+
+    #[test]
+    fn every_word_has_a_recording_in_every_language() {
+        let speech = SystemPrompts::load();
+        for language in Language::ALL {
+            for (word, _) in recorded(language) {
+                let ms = speech.clip(language, word).map(Clip::duration_ms);
+                let is_short = ms.is_some_and(|ms| (100..20_000).contains(&ms));
+                assert!(is_short, "{language:?} {word}: {ms:?}");
+            }
+        }
+        let full = QueueAnnouncement {
+            position: Some(1),
+            wait_min: Some(1),
+            callback: DtmfDigit::parse('1'),
+            advert: DtmfDigit::parse('2'),
+            exit: DtmfDigit::parse('3'),
+        };
+        let soon = QueueAnnouncement {
+            wait_min: Some(0),
+            ..QueueAnnouncement::default()
+        };
+        let later = QueueAnnouncement {
+            wait_min: Some(2),
+            ..QueueAnnouncement::default()
+        };
+        let announcements = [
+            Announcement::Waiting(full),
+            Announcement::Waiting(soon),
+            Announcement::Waiting(later),
+            Announcement::CallbackKept,
+            Announcement::CallerLeft,
+            Announcement::Closed,
+            Announcement::PinAsked,
+            Announcement::PinWrong(1),
+            Announcement::PinRefused,
+            Announcement::RoomFull,
+            Announcement::SoundMissing,
+            Announcement::NotCalled,
+            Announcement::NoAgent,
+            Announcement::OptOutOffer,
+            Announcement::OptedOut,
+        ];
+        for language in Language::ALL {
+            let numbers = (0..=1_000).map(|n| n * n * n * 999);
+            let numbers = (0..=999).chain(numbers).flat_map(|n| number(language, n));
+            let said = announcements
+                .iter()
+                .flat_map(|one| announcement_prompts(language, one));
+            let days = (1..=366).flat_map(|day| value_at(language, "date", day));
+            let times = (0..1_440).flat_map(|minute| value_at(language, "time", minute));
+            let amounts = ["$1.01", "€2.30", "€1", "¥3.45", "-7.5"];
+            let amounts = amounts
+                .into_iter()
+                .flat_map(|text| value(language, "money", text));
+            let letters = value(language, "digits", "abcdefghijklmnopqrstuvwxyz");
+            let in_mailbox = of_mailboxes();
+            let in_mailbox = in_mailbox
+                .iter()
+                .flat_map(|one| voicemail_prompt_names(language, one));
+            let all = numbers.chain(said).chain(days).chain(times);
+            let after_codes = of_codes();
+            let after_codes = after_codes
+                .iter()
+                .flat_map(|one| report_prompts(language, one));
+            let all = all.chain(amounts).chain(letters).chain(in_mailbox);
+            let all = all.chain(after_codes);
+            for word in all.chain([NOT_SPOKEN]) {
+                let is_there = speech.recordings.contains_key(&(language, word));
+                assert!(is_there, "{language:?} {word}");
+                assert!(written(language, word).is_some(), "{language:?} {word}");
+            }
+        }
+        let whole = speech
+            .render_phrase(Language::En, Phrase::Announcement(&announcements[0]))
+            .len()
+            / 8;
+        assert!((3_000..20_000).contains(&whole), "{whole} ms");
+    }
+
+    #[test]
+    fn each_text_has_a_recording_and_each_prompt_a_translation() {
+        for (code, files) in lexicon::FOLDERS {
+            let texts: BTreeMap<_, _> = lexicon::parse_words(files.words).collect();
+            assert_eq!(
+                names().find(|name| !texts.contains_key(name)),
+                None,
+                "{code}"
+            );
+            if let Some(language) = Language::parse(code) {
+                let recordings: BTreeMap<_, _> = recorded(language).iter().copied().collect();
+                assert!(texts.keys().eq(recordings.keys()), "{code}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_outage_callback_offer_leaves_time_to_press_the_digit() {
+        for language in Language::ALL {
+            let offer =
+                SystemPrompts::load().render_words(language, &["press", "7", "for-callback"]);
+            let ms = Clip::from_pcm(offer).duration_ms();
+            assert!(
+                ms + 2_000 < strowger_model::limits::OUTAGE_OFFER_MS,
+                "{language:?}: {ms}"
+            );
+        }
+    }
+
+    /// Each row: the kind, the value, and how it is said in English and in Chinese.
+    const SAID: &[(&str, &str, &str, &str)] = &[
+        ("number", "0", "zero", "零"),
+        ("number", "2", "two", "二"),
+        ("number", "12", "twelve", "十二"),
+        ("number", "205", "two hundred and five", "两百零五"),
+        (
+            "number",
+            "1,250",
+            "one thousand two hundred and fifty",
+            "一千二百五十",
+        ),
+        ("number", "2005", "two thousand and five", "两千零五"),
+        (
+            "number",
+            "-3.05",
+            "minus three point zero five",
+            "负三点零五",
+        ),
+        ("number", "12,5", "twelve point five", "十二点五"),
+        ("number", "34000", "thirty four thousand", "三万四千"),
+        (
+            "number",
+            "1200000",
+            "one million two hundred thousand",
+            "一百二十万",
+        ),
+        ("number", "300000000", "three hundred million", "三亿"),
+        ("digits", "8-02 K", "eight zero two K", "八零二K"),
+        ("text", "4711", "four seven one one", "四七一一"),
+        ("text", "Anna", "Anna", "Anna"),
+        (
+            "money",
+            "$12.50",
+            "twelve dollars and fifty cents",
+            "十二美元五十美分",
+        ),
+        ("money", "1 USD", "one dollar", "一美元"),
+        (
+            "money",
+            "2.05 €",
+            "two euros and five cents",
+            "两欧元零五欧分",
+        ),
+        ("money", "€0.01", "one cent", "一欧分"),
+        (
+            "money",
+            "¥320.50",
+            "three hundred and twenty point five yuan",
+            "三百二十元五角",
+        ),
+        (
+            "money",
+            "¥12.05",
+            "twelve point zero five yuan",
+            "十二元零五分",
+        ),
+        (
+            "money",
+            "¥12.02",
+            "twelve point zero two yuan",
+            "十二元零二分",
+        ),
+        ("money", "$-5", "minus five dollars", "负五美元"),
+        ("cny", "2", "two yuan", "两元"),
+        ("eur", "1,000.00", "one thousand euros", "一千欧元"),
+        ("usd", "$0", "zero dollars", "零美元"),
+        (
+            "date",
+            "2026-12-24",
+            "December twenty fourth",
+            "十二月二十四号",
+        ),
+        ("date", "2026-03-01", "March first", "三月一号"),
+        (
+            "date",
+            "2026-12-24T20:00:00Z",
+            "December twenty fifth",
+            "十二月二十五号",
+        ),
+        ("date", "2026/10/31", "October thirty first", "十月三十一号"),
+        ("time", "15:30", "three thirty p.m.", "下午三点三十分"),
+        ("time", "00:05", "twelve oh five a.m.", "夜里零点零五分"),
+        ("time", "2026-12-24 14:00", "two p.m.", "下午两点"),
+        (
+            "time",
+            "2026-12-24T01:10:00Z",
+            "nine ten a.m.",
+            "上午九点十分",
+        ),
+    ];
+
+    #[test]
+    fn values_are_said_as_people_say_them() {
+        for (kind, value, english, chinese) in SAID {
+            let values = BTreeMap::from([("it".to_owned(), (*value).to_owned())]);
+            for (language, wanted) in [(Language::En, english), (Language::Zh, chinese)] {
+                let text = TextSpec {
+                    voice: None,
+                    language: Some(language),
+                    own_words: None,
+                    parts: vec![TextPart::Value {
+                        name: "it".to_owned(),
+                        kind: ValueKind::parse(kind).expect(kind),
+                    }],
+                };
+                let said = render_text(&text, &values, "Asia/Shanghai");
+                assert_eq!(said, *wanted, "{kind} {value}");
+            }
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! The program that speaks. It reads a text from its standard input, or finds it in its command line, and writes a sound
+//! file to its standard output.
+//!
+//! The text may be a stranger's, and the program anybody's. So it gets nothing of the daemon's but these two:
+//! no variable of its environment, no descriptor (all of ours are closed on exec), no right to change the
+//! network, and an empty folder of its own to work in. Time, memory, files and sound are bounded.
+
+use std::borrow::Cow;
+use std::io::ErrorKind;
+use std::path::Path;
+use std::process::Stdio;
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use rustix::process::{Resource, Rlimit, getrlimit, prlimit};
+use tempfile::TempDir;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, Command};
+
+use super::{TtsError, Utterance};
+use crate::speech::limits;
+
+/// Stands for the name of the voice in the command line.
+const VOICE: &str = "{voice}";
+
+/// Stands for the text, for programs that do not read it from their standard input. Others who use this machine can see
+/// command lines.
+const TEXT: &str = "{text}";
+
+/// Bytes of its complaints that are read; the others are thrown away.
+const COMPLAINT_BYTES: usize = 1_024;
+
+/// Where programs are looked for if the daemon does not know it either.
+const USUAL_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+
+/// The most that a program can have of each of these.
+const BOUNDS: [(Resource, u64); 6] = [
+    (Resource::As, limits::SPEAKER_SPACE),
+    (Resource::Data, limits::SPEAKER_MEMORY),
+    (Resource::Cpu, limits::SPEAKER_TIME_S),
+    (Resource::Nofile, limits::SPEAKER_FILES),
+    (Resource::Fsize, limits::SPEAKER_FILE_BYTES),
+    // The memory of a program that crashes, kept as a file, would have texts of customers in it.
+    (Resource::Core, 0),
+];
+
+/// The command line of the program.
+pub(super) struct TtsCommand(String);
+
+/// A program that runs. It ends with this value, and so does everything that it has started.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // Once it has ended and was waited for, it has no number any more.
+        if let Some(group) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
+            let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+        }
+    }
+}
+
+impl Running {
+    /// Bounds the program. It has no text yet, unless that is in its command line.
+    fn bound(&self) -> rustix::io::Result<()> {
+        let own = self.0.id().and_then(|id| i32::try_from(id).ok());
+        let Some(own) = own.and_then(rustix::process::Pid::from_raw) else {
+            return Ok(());
+        };
+        for (resource, most) in BOUNDS {
+            // It has the bounds of this process, and nobody may raise them.
+            let present = getrlimit(resource).maximum;
+            let most = Some(present.map_or(most, |present| present.min(most)));
+            let bound = Rlimit {
+                current: most,
+                maximum: most,
+            };
+            prlimit(Some(own), resource, bound)?;
+        }
+        Ok(())
+    }
+}
+
+/// An empty folder, which goes with this value. Without room on the disk there is none.
+fn folder() -> Option<TempDir> {
+    let made = tempfile::Builder::new().prefix("strowger-voice").tempdir();
+    made.ok()
+}
+
+impl TtsCommand {
+    pub(super) fn new(command: &str) -> Self {
+        Self(command.to_owned())
+    }
+
+    pub(super) fn command(&self) -> &str {
+        &self.0
+    }
+
+    /// The sound file that the program makes of a text. The caller bounds the time.
+    pub(super) async fn run(&self, utterance: &Utterance) -> Result<Vec<u8>, TtsError> {
+        let text = utterance.text.trim_start_matches(is_sign);
+        let words = self.0.split_whitespace();
+        let mut words = words.map(|word| word.replace(VOICE, &utterance.voice));
+        let program = words.next().unwrap_or_default();
+        // Nothing in the text is a placeholder, and no text names a program.
+        let words = words.map(|word| word.replace(TEXT, &argument(text)));
+        let failed = |why: String| TtsError::Failed {
+            program: program.clone(),
+            why,
+        };
+        let folder = folder();
+        // The daemon cannot write into the root folder either.
+        let place = folder.as_ref().map_or(Path::new("/"), TempDir::path);
+        let path = std::env::var_os("PATH").unwrap_or_else(|| USUAL_PATH.into());
+        let mut command = Command::new(&program);
+        command
+            .args(words)
+            .env_clear()
+            .env("PATH", path)
+            .env("LANG", "C.UTF-8")
+            .env("HOME", place)
+            .env("TMPDIR", place)
+            .current_dir(place)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .process_group(0);
+        // The service may change the machine's network, and passes that on to what this thread starts. A program
+        // that reads texts of strangers must not get it. Without such a right, or on an old kernel, nothing
+        // is to be done.
+        let _ = rustix::thread::clear_ambient_capability_set();
+        let started = command.spawn().map_err(|error| match error.kind() {
+            ErrorKind::NotFound => TtsError::Missing(program.clone()),
+            _ => failed(error.to_string()),
+        });
+        let mut running = Running(started?);
+        running.bound().map_err(|error| failed(error.to_string()))?;
+        let child = &mut running.0;
+        let (input, output, complaints) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let reads = !self.0.contains(TEXT);
+        let writing = async {
+            if let Some(mut input) = input.filter(|_| reads) {
+                // A program that reads nothing says why, or gives a sound all the same.
+                let _ = input.write_all(text.as_bytes()).await;
+            }
+        };
+        let most = u64::try_from(limits::SPEECH_BYTES_MAX).unwrap_or(u64::MAX);
+        let ((), sound, complaint) =
+            tokio::join!(writing, beginning(output, most + 1), tail(complaints),);
+        if sound.len() > limits::SPEECH_BYTES_MAX {
+            return Err(TtsError::TooLong);
+        }
+        let ended = child
+            .wait()
+            .await
+            .map_err(|error| failed(error.to_string()))?;
+        if ended.success() {
+            return Ok(sound);
+        }
+        let complaint = String::from_utf8_lossy(&complaint);
+        // A traceback ends with its cause.
+        let last = complaint.lines().rfind(|line| !line.trim().is_empty());
+        Err(failed(last.map_or_else(
+            || ended.to_string(),
+            |line| line.trim().to_owned(),
+        )))
+    }
+}
+
+/// A text as one argument, which no program takes for an option.
+fn argument(text: &str) -> Cow<'_, str> {
+    if text.starts_with('-') {
+        return format!(" {text}").into();
+    }
+    text.into()
+}
+
+/// True for the end of a sentence or clause. A text may begin with it behind a value, and some programs read
+/// it aloud there.
+fn is_sign(one: char) -> bool {
+    one.is_whitespace() || ".,;:!?。，；：！？、…".contains(one)
+}
+
+/// Drains a pipe, and returns its last bytes.
+async fn tail(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(4 * COMPLAINT_BYTES);
+    if let Some(mut pipe) = pipe {
+        while let Ok(1..) = pipe.read_buf(&mut bytes).await {
+            bytes.drain(..bytes.len().saturating_sub(COMPLAINT_BYTES));
+        }
+    }
+    bytes
+}
+
+/// The first bytes that a program writes, at most so many.
+async fn beginning(pipe: Option<impl AsyncRead + Unpin>, most: u64) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if let Some(mut pipe) = pipe {
+        // After an error, the bytes before it are judged by themselves.
+        let _ = (&mut pipe).take(most).read_to_end(&mut bytes).await;
+    }
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, Instant};
+
+    use super::*;
+
+    async fn run(command: &str) -> Result<String, TtsError> {
+        let utterance = Utterance {
+            voice: "anna".to_owned(),
+            text: ". Hello; $(id)".to_owned(),
+        };
+        let spoken = TtsCommand::new(command).run(&utterance).await;
+        spoken.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    #[tokio::test]
+    async fn program_reads_the_text_and_writes_the_sound() {
+        assert_eq!(run("cat").await.as_deref(), Ok("Hello; $(id)"));
+        assert_eq!(
+            run("echo -n {voice}.onnx").await.as_deref(),
+            Ok("anna.onnx")
+        );
+    }
+
+    #[tokio::test]
+    async fn text_can_be_one_argument_and_is_no_option() {
+        // There is nothing to read, and no shell takes the text for a command.
+        let told = run("sh -c cat;printf${IFS}%s${IFS}\"$1\" speak {text}").await;
+        assert_eq!(told.as_deref(), Ok("Hello; $(id)"));
+        assert_eq!(argument("-v5 degrees"), " -v5 degrees");
+        assert_eq!(argument("{voice}"), "{voice}");
+    }
+
+    #[tokio::test]
+    async fn program_gets_nothing_of_the_daemon_but_its_text() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let script = folder.path().join("script");
+        // The bounds are there before the text is.
+        let text = r"read text
+env | cut -d= -f1 | tr '\n' ' '
+echo
+ls -A | wc -l
+ulimit -c
+ulimit -d
+ls /proc/$$/fd
+echo
+";
+        std::fs::write(&script, text).expect("written");
+        let told = run(&format!("sh {}", script.display())).await;
+        let told = told.expect("it runs");
+        let told: Vec<&str> = told.lines().collect();
+        let [variables, files, core, memory, descriptors @ ..] = &told[..] else {
+            panic!("{told:?}");
+        };
+        // The shell adds some.
+        let known = [
+            "HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_",
+        ];
+        let mut others = variables.split_whitespace();
+        assert!(others.all(|name| known.contains(&name)), "{variables}");
+        assert_eq!(*files, "0", "its folder is empty");
+        // A shell has its script open as 10 or higher.
+        let open = descriptors.iter().copied();
+        let open: Vec<&str> = open.filter(|one| one.len() == 1).collect();
+        assert_eq!(open, ["0", "1", "2"]);
+        let memory_kb = (limits::SPEAKER_MEMORY >> 10).to_string();
+        assert_eq!((*core, *memory), ("0", memory_kb.as_str()));
+    }
+
+    #[tokio::test]
+    async fn programs_that_fail_are_told_apart() {
+        let missing = TtsError::Missing("no-such-program".to_owned());
+        assert_eq!(run("no-such-program -v").await, Err(missing));
+        assert_eq!(run("cat /dev/zero").await, Err(TtsError::TooLong));
+        let failed = run("ls /no/such/folder").await.expect_err("it fails");
+        assert!(failed.to_string().contains("/no/such/folder"), "{failed}");
+        let silent = run("false").await.expect_err("it fails");
+        assert!(silent.to_string().contains('1'), "{silent}");
+    }
+
+    #[tokio::test]
+    async fn a_program_ends_with_what_it_has_started() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (script, number) = (folder.path().join("slow"), folder.path().join("number"));
+        let text = format!("sleep 60 &\necho $! > {}\nwait\n", number.display());
+        std::fs::write(&script, text).expect("written");
+        let sleeper = || std::fs::read_to_string(&number).unwrap_or_default();
+        let command = format!("sh {}", script.display());
+        let begun = async {
+            while !sleeper().ends_with('\n') {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::select! {
+            said = run(&command) => panic!("it goes on for a minute: {said:?}"),
+            () = begun => {}
+        }
+        let status = format!("/proc/{}/stat", sleeper().trim());
+        // If nobody has waited for it yet, it is a zombie.
+        let is_over = || {
+            let status = std::fs::read_to_string(&status);
+            status.map_or(true, |status| status.contains(") Z "))
+        };
+        let until = Instant::now() + Duration::from_secs(10);
+        while !is_over() && Instant::now() < until {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        assert!(is_over(), "it is killed");
+    }
+}

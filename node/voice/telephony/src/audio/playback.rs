@@ -1,0 +1,247 @@
+//! Prompts and music of the sites in force, and what the RTP engine reports.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_actors::ports::LegEvent;
+use strowger_audio::speech::prompt_pack::Phrase;
+use strowger_media::{Clip, Event, EventReceiver, LegKey, PlayToken, Repeat, ToneZone};
+use strowger_model::call::reconcile::Audio;
+use strowger_model::ids::{BlobId, LegId};
+use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
+use strowger_supervisor::task;
+use tracing::{debug, warn};
+
+use super::{failure_tone, quality, rtp_timeout};
+use crate::Shared;
+use crate::legs::dtmf::{self, DtmfPress};
+use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
+use crate::signalling::late_notice;
+
+/// How often missing music is looked for.
+const MISSING_LOOK: Duration = Duration::from_secs(1);
+
+/// The key of a leg in the RTP engine.
+pub fn leg_key(leg: LegId) -> LegKey {
+    LegKey(u128::from(leg.0))
+}
+
+/// The tone zone of the site that a leg's call belongs to.
+pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
+    let call = shared.legs.call_of(leg);
+    let state = shared.state.read();
+    let site = call.and_then(|call| state.site(&state.calls.get(&call)?.tenant));
+    site.map(|site| ToneZone::from_calling_code(&site.numbering.country))
+        .unwrap_or_default()
+}
+
+/// An announcement as a leg hears it.
+pub fn announcement(
+    shared: &Shared,
+    leg: LegId,
+    language: Language,
+    what: Announcement,
+) -> Arc<Clip> {
+    let speech = system_prompt(shared, language, Phrase::Announcement(&what));
+    let Announcement::CallFailed(failure) = what else {
+        return speech;
+    };
+    Arc::new(failure_tone::append(
+        &speech,
+        failure,
+        tone_zone(shared, leg),
+    ))
+}
+
+/// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.
+pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) -> Arc<Clip> {
+    let samples = match language {
+        Language::En | Language::Zh => shared.speech.render_phrase(language, phrase),
+        Language::Pack(_) => {
+            let code = language.code();
+            let sites: Vec<_> = shared
+                .state
+                .read()
+                .sites
+                .values()
+                .map(|row| Arc::clone(&row.site))
+                .collect();
+            let pack = sites.iter().find_map(|site| site.own_words.get(&code));
+            pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech))
+                .unwrap_or_else(|| {
+                    warn!(language = %code, "prompt unavailable; playing it in English");
+                    shared.speech.render_phrase(Language::En, phrase)
+                })
+        }
+    };
+    Arc::new(Clip::from_pcm(samples))
+}
+
+/// Starts music that could not be played before, because its file had not arrived at this node
+/// or the engine refused it.
+pub async fn run(shared: Arc<Shared>) {
+    let came = shared.sounds.blob_arrived();
+    loop {
+        shared.legs.wait_non_empty().await;
+        // Notified or not, check now.
+        let _ = tokio::time::timeout(MISSING_LOOK, came.notified()).await;
+        // Read the files before the table of legs is locked, on a thread that may block.
+        let missing = shared.legs.missing_music();
+        if missing.is_empty() {
+            continue;
+        }
+        let sounds = Arc::clone(&shared.sounds);
+        let read = task::spawn_blocking(move || {
+            let clips = missing.into_iter().map(|id| (id, sounds.clip(id)));
+            clips.collect::<HashMap<BlobId, Option<Arc<Clip>>>>()
+        });
+        let Ok(clips) = read.await else { continue };
+        shared.legs.play_missing_music(|leg, id, token| {
+            let clip = clips.get(&id).cloned().flatten();
+            let engine = &shared.engine;
+            clip.is_some_and(|clip| engine.play(leg_key(leg), clip, Repeat::Loop, token).is_ok())
+        });
+    }
+}
+
+/// Passes the events of the RTP engine to the calls they concern, on a thread of its own.
+pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
+    let runtime = tokio::runtime::Handle::current();
+    let run = move || {
+        // A key that goes on by signalling may need a new connection.
+        let _signalling = runtime.enter();
+        while let Some(event) = events.recv() {
+            let carrier = leg_of(event.leg()).map_or(&shared, |leg| shared.instance_for(leg));
+            take(carrier, &event);
+        }
+    };
+    strowger_supervisor::spawn_thread("media-events", run);
+}
+
+fn take(shared: &Shared, event: &Event) {
+    match event {
+        Event::PlayEnded {
+            leg,
+            token,
+            complete: true,
+        } => play_ended(shared, *leg, *token),
+        Event::FirstPacket { leg, .. } => {
+            if let Some(id) = leg_of(*leg) {
+                on_media_received(shared, id);
+            }
+        }
+        Event::NoAudio {
+            leg,
+            for_ms,
+            packets_received,
+        } => {
+            debug!(%leg, for_ms, "no RTP from the remote party");
+            if let Some(id) = leg_of(*leg) {
+                rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
+            }
+        }
+        Event::AudioMissing {
+            leg,
+            for_ms,
+            packets_received,
+        } => {
+            let Some(id) = leg_of(*leg) else { return };
+            let (quiet, before) = (Duration::from_millis(*for_ms), *packets_received);
+            shared.legs.with_entry(id, |entry| {
+                entry.sound.on_rtp_stopped(quiet, before, Instant::now());
+            });
+        }
+        Event::AudioBack { leg } => {
+            let Some(id) = leg_of(*leg) else { return };
+            let speaks = |entry: &mut LegEntry| entry.sound.on_rtp_resumed(Instant::now());
+            shared.legs.with_entry(id, speaks);
+        }
+        Event::Measured { leg, stats } => {
+            if let Some(id) = leg_of(*leg) {
+                if stats.packets_received > 0 || stats.remote_reports > 0 {
+                    on_media_received(shared, id);
+                }
+                quality::on_leg_stats(shared, id, stats);
+                srtp::on_leg_stats(shared, id, stats);
+                rtp_sequence::on_leg_stats(shared, id, stats);
+            }
+        }
+        Event::Amd { leg, result } => amd_ended(shared, *leg, *result),
+        Event::RolledOver { leg, rollover } => {
+            if let Some(id) = leg_of(*leg) {
+                srtp::on_rollover(shared, id, *rollover);
+            }
+        }
+        Event::Secured { leg, keys } => {
+            if let Some(id) = leg_of(*leg) {
+                on_media_received(shared, id);
+                srtp::on_dtls_keys(shared, id, *keys);
+            }
+        }
+        Event::Digit {
+            leg,
+            digit,
+            duration_ms,
+        }
+        | Event::HeldDigit {
+            leg,
+            digit,
+            duration_ms,
+        } => {
+            let Some(id) = leg_of(*leg) else { return };
+            let (digit, ms) = (*digit, *duration_ms);
+            let is_held = matches!(event, Event::HeldDigit { .. });
+            dtmf::on_rtp_dtmf(shared, id, DtmfPress { digit, ms }, is_held);
+        }
+        Event::InbandDigit {
+            leg,
+            digit,
+            duration_ms,
+        } => {
+            let Some(id) = leg_of(*leg) else { return };
+            let (digit, ms) = (*digit, *duration_ms);
+            dtmf::on_inband_dtmf(shared, id, DtmfPress { digit, ms });
+        }
+        _ => {}
+    }
+}
+
+fn amd_ended(shared: &Shared, leg: LegKey, result: strowger_media::amd::AmdResult) {
+    if let Some(leg) = leg_of(leg)
+        && let Some((call, call_registry)) = shared.legs.call_of(leg).zip(shared.call_registry())
+    {
+        call_registry.send_leg_event(call, leg, LegEvent::Amd(result));
+    }
+}
+
+/// Something that a leg hears has been played to its end.
+fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
+    let Some(id) = leg_of(leg) else { return };
+    match shared.legs.finish_play(id, token) {
+        Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_notice::on_played(shared, id),
+        Some((call, audio)) => report_played(shared, call, id, audio),
+        None => {}
+    }
+}
+
+/// Tells a call that a key was pressed at a leg. False if the call has no actor. Key presses are not
+/// written to the daemon's log: they may be secrets.
+pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
+    crate::streams::bot::send_dtmf(shared, leg, key);
+    let place = shared.legs.call_of(leg).zip(shared.call_registry());
+    place.is_some_and(|(call, call_registry)| {
+        call_registry.send_leg_event(call, leg, LegEvent::Key(key))
+    })
+}
+
+/// Tells a call that something was played to its end.
+pub fn report_played(shared: &Shared, call: strowger_model::ids::CallId, leg: LegId, audio: Audio) {
+    if let Some(call_registry) = shared.call_registry() {
+        call_registry.send_leg_event(call, leg, LegEvent::Played(audio));
+    }
+}
+
+fn leg_of(key: LegKey) -> Option<LegId> {
+    u64::try_from(key.0).ok().map(LegId)
+}

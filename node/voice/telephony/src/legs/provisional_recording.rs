@@ -1,0 +1,99 @@
+//! Recordings that [fast resume](super::fast_resume) starts before the call has an actor.
+//!
+//! The actor adopts one by starting the same recording, which continues without a gap. It cannot stop what it has not
+//! started, so until then a pause, a hangup or another failover stops the recording here.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_audio::recording::writer::recording_key;
+use strowger_model::ids::CallId;
+use strowger_model::recording::RecordedLegs;
+use tokio::sync::Notify;
+
+use super::NodeLegs;
+use crate::Shared;
+
+/// Shorter than the recorder's 30 ms delay, so that audio after a pause is not recorded. Checking after each
+/// log entry instead would be quadratic during a failover, when every call commits.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+#[derive(Default)]
+pub(super) struct ProvisionalRecordings {
+    /// Locked while the recorder is started or stopped, so that neither overtakes an adoption.
+    calls: Mutex<HashMap<CallId, RecordedLegs>>,
+    started: Notify,
+}
+
+impl ProvisionalRecordings {
+    /// Hands a recording over to its actor, whichever legs that records.
+    pub(super) fn adopt(&self, adopted: &RecordedLegs) {
+        let mut calls = self.calls.lock();
+        calls.retain(|_, legs| (legs.recording, legs.epoch) != (adopted.recording, adopted.epoch));
+    }
+}
+
+impl NodeLegs {
+    pub(super) fn record_provisionally(&self, call: CallId, legs: RecordedLegs) {
+        let mut calls = self.shared.legs.provisional.calls.lock();
+        if let Some(previous) = calls.remove(&call) {
+            self.stop_provisional(&previous);
+        }
+        self.attach_recorder(&legs);
+        calls.insert(call, legs);
+        self.shared.legs.provisional.started.notify_one();
+    }
+
+    /// Stops a call's provisional recording unless its row still asks for exactly that.
+    pub(super) fn check_provisional(&self, call: CallId) {
+        let shared = &self.shared;
+        let mut calls = shared.legs.provisional.calls.lock();
+        let Some(running) = calls.get(&call) else {
+            return;
+        };
+        let plan = {
+            let state = shared.state.read();
+            let row = state
+                .calls
+                .get(&call)
+                .filter(|row| row.owner == shared.node);
+            row.and_then(|row| self.bridge_plan(row, state.meta.now))
+        };
+        let is_wanted = plan.is_some_and(|plan| {
+            plan.recording.as_ref() == Some(running)
+                && plan
+                    .legs
+                    .iter()
+                    .all(|leg| shared.legs.call_of(*leg) == Some(call))
+        });
+        if !is_wanted {
+            self.stop_provisional(running);
+            calls.remove(&call);
+        }
+    }
+
+    fn stop_provisional(&self, legs: &RecordedLegs) {
+        self.shared
+            .recorder
+            .stop(recording_key(legs.recording, legs.epoch));
+    }
+}
+
+/// Stops provisional recordings that their calls no longer ask for. Idle while there are none.
+pub(crate) async fn watch_provisional_recordings(shared: Arc<Shared>) {
+    let node = NodeLegs::new(Arc::clone(&shared));
+    let provisional = &shared.legs.provisional;
+    loop {
+        let is_idle = provisional.calls.lock().is_empty();
+        if is_idle {
+            provisional.started.notified().await;
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let calls: Vec<CallId> = provisional.calls.lock().keys().copied().collect();
+        for call in calls {
+            node.check_provisional(call);
+        }
+    }
+}

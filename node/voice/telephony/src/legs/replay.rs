@@ -1,0 +1,130 @@
+//! Plays a recording at a phone. It is fetched in short stretches, each while the one before plays, so that
+//! a long one begins soon and takes little memory.
+//!
+//! Invariants: as soon as the leg is to hear something else, no further stretch is fetched; if no node has the sound,
+//! the call learns that, and not that it was played.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_actors::ports::{AudioMissing, LegEvent};
+use strowger_audio::recording::layout::RATE;
+use strowger_media::{Clip, PlayToken, Repeat};
+use strowger_model::ids::{LegId, RecordingId};
+use strowger_supervisor::task;
+use tokio::sync::oneshot;
+
+use super::{LegEntry, NodeLegs, report_event};
+use crate::audio::playback::{self, leg_key};
+
+impl NodeLegs {
+    /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
+    /// have it.
+    pub(super) fn replay(&self, play: (LegId, PlayToken), from: (RecordingId, u64)) {
+        let own = Self::new(Arc::clone(&self.shared));
+        task::spawn(async move { own.play_stretches(play, from).await });
+    }
+
+    async fn play_stretches(
+        &self,
+        (leg, mut token): (LegId, PlayToken),
+        (id, from_ms): (RecordingId, u64),
+    ) {
+        let shared = &self.shared;
+        let catalog = shared.catalog.clone();
+        let layout = catalog.open(id).await.unwrap_or_default();
+        if layout.parts.is_empty() {
+            if shared.legs.finish_play(leg, token).is_some() {
+                let row = catalog.row(id);
+                let missing = AudioMissing {
+                    sound: id,
+                    is_lost: row.is_some_and(|row| shared.state.read().has_lost_audio(&row)),
+                };
+                report_event(shared, leg, LegEvent::Missing(missing));
+            }
+            return;
+        }
+        let first = from_ms.saturating_mul(RATE / 1_000).min(layout.samples);
+        let mut stretch = layout.playback_range(first);
+        let mut before: Option<oneshot::Receiver<PlayToken>> = None;
+        loop {
+            let sound = layout.mono_audio(&catalog, id, &stretch).await;
+            if let Some(before) = before.take() {
+                let Ok(next) = before.await else {
+                    // The leg hears something else by now.
+                    return;
+                };
+                token = next;
+            }
+            let clip = Arc::new(Clip::from_pcm(sound));
+            let length = Duration::from_millis(clip.duration_ms());
+            let is_last = stretch.end >= layout.samples;
+            let (goes_on, ended) = oneshot::channel();
+            let begins = |entry: &mut LegEntry| {
+                let engine = &shared.engine;
+                let begins = entry.is_playing(token)
+                    && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok();
+                if begins && !is_last {
+                    entry.goes_on = Some(goes_on);
+                }
+                begins
+            };
+            if shared.legs.with_entry(leg, begins) != Some(true) {
+                if let Some((call, audio)) = shared.legs.finish_play(leg, token) {
+                    playback::report_played(shared, call, leg, audio);
+                }
+                return;
+            }
+            self.arm_play_timeout(leg, token, length);
+            if is_last {
+                return;
+            }
+            stretch = layout.playback_range(stretch.end);
+            before = Some(ended);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::IpAddr;
+
+    use strowger_model::call::reconcile::Audio;
+    use strowger_model::ids::CallId;
+    use tokio::sync::oneshot::error::TryRecvError;
+
+    use super::super::{FarEnd, LegTable, Offer};
+    use super::*;
+
+    #[test]
+    fn a_recording_goes_on_until_the_leg_hears_something_else() {
+        let legs = LegTable::default();
+        let (leg, call) = (LegId(1), CallId(2));
+        let address = IpAddr::from([127, 0, 0, 1]);
+        let offer = (Offer::default(), None);
+        legs.insert_incoming(leg, call, address, FarEnd::UNKNOWN, offer);
+        let replay = |skips: u32| Audio::Replay(RecordingId(3), 0, skips);
+        let plays = |skips: u32| {
+            let token = legs.next_play(leg, replay(skips)).expect("a leg");
+            let (goes_on, ended) = oneshot::channel();
+            legs.with_entry(leg, |entry| entry.goes_on = Some(goes_on));
+            (token, ended)
+        };
+        let (first, mut ended) = plays(0);
+        assert_eq!(
+            legs.finish_play(leg, first),
+            None,
+            "the next stretch follows"
+        );
+        let last = ended.try_recv().expect("the task is told");
+        assert_eq!(legs.finish_play(leg, first), None, "it ends once");
+        assert_eq!(legs.finish_play(leg, last), Some((call, replay(0))));
+
+        let (before, mut ended) = plays(1);
+        assert_eq!(ended.try_recv(), Err(TryRecvError::Empty));
+        let (_, mut other) = plays(2);
+        assert_eq!(ended.try_recv(), Err(TryRecvError::Closed));
+        assert_eq!(legs.finish_play(leg, before), None);
+        assert_eq!(other.try_recv(), Err(TryRecvError::Empty));
+    }
+}

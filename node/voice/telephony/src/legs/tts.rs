@@ -1,0 +1,60 @@
+//! Plays a text with values to a leg, once all of it is there.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strowger_audio::speech::tts::caller::TtsRenderer;
+use strowger_media::{Clip, PlayToken, Repeat};
+use strowger_model::ids::LegId;
+use strowger_model::ivr::text::SpokenText;
+use strowger_model::site::Site;
+use strowger_supervisor::task;
+
+use super::super::Shared;
+use super::{LegEntry, NodeLegs};
+use crate::audio::playback::{self, leg_key};
+
+impl NodeLegs {
+    /// Plays a text as soon as all of it is there.
+    pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
+        let own = Self::new(Arc::clone(&self.shared));
+        task::spawn(async move { own.speak_whole(play, &text).await });
+    }
+
+    async fn speak_whole(&self, (leg, token): (LegId, PlayToken), text: &SpokenText) {
+        let voice = TtsRenderer {
+            speech: &self.shared.speech,
+            sounds: &self.shared.sounds,
+            voices: &self.shared.voices,
+            site: site_of(&self.shared, leg),
+        };
+        let clip = voice.render(text).await;
+        self.play_clip((leg, token), clip);
+    }
+
+    /// Plays a sound that is ready now, unless the leg hears something else by now.
+    pub(super) fn play_clip(&self, (leg, token): (LegId, PlayToken), clip: Clip) {
+        let (shared, clip) = (&self.shared, Arc::new(clip));
+        let length = Duration::from_millis(clip.duration_ms());
+        let begins = |entry: &mut LegEntry| {
+            let engine = &shared.engine;
+            entry.is_playing(token) && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok()
+        };
+        if shared.legs.with_entry(leg, begins) == Some(true) {
+            return self.arm_play_timeout(leg, token, length);
+        }
+        // Nothing if the leg hears something else by now.
+        if let Some((call, audio)) = shared.legs.finish_play(leg, token) {
+            playback::report_played(shared, call, leg, audio);
+        }
+    }
+}
+
+/// The site to which the call of a leg belongs.
+fn site_of(shared: &Shared, leg: LegId) -> Arc<Site> {
+    let call = shared.legs.call_of(leg);
+    let state = shared.state.read();
+    let call = call.and_then(|call| state.calls.get(&call));
+    let site = call.and_then(|call| state.site(&call.tenant));
+    site.cloned().unwrap_or_default()
+}

@@ -1,0 +1,530 @@
+//! Telephony on this node: it turns SIP and RTP into commands, and carries out the effects of actors.
+//!
+//! Nothing here decides how a call is routed.
+
+mod actors;
+pub mod audio;
+pub mod failover;
+mod fax;
+pub mod legs;
+pub mod limits;
+pub mod network;
+pub mod presence;
+pub mod registrar;
+pub mod security;
+pub mod signalling;
+pub mod streams;
+pub mod survivability;
+mod tasks;
+pub mod trunk;
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use strowger_actors::arrivals::ArrivalLimiter;
+use strowger_actors::call::CallContext;
+use strowger_actors::call_limiter::CallLimiter;
+use strowger_actors::call_registry::CallRegistry;
+use strowger_actors::command_client::CommandClient;
+use strowger_actors::host::ActorHost;
+use strowger_actors::wake::WakeHub;
+use strowger_actors::wake_dispatcher::WakeDispatcher;
+use strowger_audio::recording::catalog::Catalog;
+use strowger_audio::recording::replication;
+use strowger_audio::recording::writer::{self, Recordings};
+use strowger_audio::speech::sounds::AudioCache;
+use strowger_audio::speech::system_prompts::SystemPrompts;
+use strowger_audio::speech::tts::TtsEngine;
+use strowger_cluster::Cluster;
+use strowger_dialplan::directory::DirectoryCache;
+use strowger_media::{Engine, EngineConfig, Recorder};
+use strowger_model::ids::{LegId, NodeId};
+use strowger_model::ports::Machine;
+use strowger_model::ports::SharedProposer;
+use strowger_platform::alarms::NodeAlarms;
+use strowger_platform::config::routing::RoutingConfig;
+use strowger_platform::disk::DiskWatch;
+use strowger_platform::lookup::Lookups;
+use strowger_platform::object_store::Archive;
+use strowger_platform::secrets::Vault;
+use strowger_sip::digest::Verifier;
+use strowger_sip::endpoint::{Endpoint, EndpointConfig};
+use strowger_state::{SharedState, WakeSink};
+use tokio::sync::mpsc;
+use tracing::info;
+
+use self::legs::LegTable;
+pub use self::network::transports::SipPorts;
+use self::signalling::handler::SipHandler;
+use self::survivability::Survivability;
+use self::survivability::log::LocalLog;
+use crate::audio::{playback, quality, rtp_timeout};
+use crate::failover::address_hook::AddressHook;
+use crate::failover::host_routes::HostRoutes;
+use crate::failover::{interface, membership, orphaned_legs, peer_relay};
+use crate::registrar::{displaced, ignored_challenge, mass_expiry, unknown_extension};
+use crate::security::{bans, extension_limits, failed_logins, guests, return_routability};
+use crate::signalling::leg_events;
+use crate::trunk::{
+    dns, missing_ack, registration, rejections, route_check, tls, unknown_did, unknown_source,
+};
+
+/// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
+pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
+
+/// Everything that telephony needs at its start.
+pub struct TelephonyDeps {
+    /// This node.
+    pub node: NodeId,
+    /// Address of its API and cluster ports, as announced.
+    pub address: IpAddr,
+    /// Agreement and storage.
+    pub cluster: Cluster,
+    /// The replicated state.
+    pub state: SharedState,
+    /// For the private state machine that places emergency calls without quorum.
+    pub new_machine: NewMachine,
+    /// Wake-ups of the state.
+    pub wakes: WakeHub,
+    /// The alarms of this node.
+    pub conditions: NodeAlarms,
+    /// Keys and credentials.
+    pub vault: Arc<Vault>,
+    /// Prompts and music.
+    pub sounds: Arc<AudioCache>,
+    /// Speaks texts.
+    pub voices: Arc<TtsEngine>,
+    /// SIP endpoint settings.
+    pub sip: EndpointConfig,
+    /// RTP engine settings.
+    pub media: EngineConfig,
+    /// SIP ports bound on every service address.
+    pub ports: SipPorts,
+    /// The certificate shown to carriers that ask for one.
+    pub shown: tls::TrunkClientCert,
+    /// The disk of the node's data.
+    pub disk: Arc<DiskWatch>,
+    /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
+    pub name_servers: Vec<SocketAddr>,
+    /// BGP peers and the address hook.
+    pub routing: RoutingConfig,
+    /// The node votes, but carries no calls or recordings.
+    pub witness: bool,
+    /// Its failure domain.
+    pub zone: Option<String>,
+    /// The archive of recordings.
+    pub archive: Option<Arc<Archive>>,
+}
+
+/// Shared by all parts of telephony on this node.
+pub struct Shared {
+    /// This node.
+    pub node: NodeId,
+    /// Address of its API and cluster ports, as announced.
+    pub address: IpAddr,
+    /// Agreement and storage.
+    pub cluster: Cluster,
+    /// The replicated state.
+    pub state: SharedState,
+    /// Proposes commands.
+    pub commands: CommandClient,
+    /// The conditions of this node that operators are to know.
+    pub conditions: NodeAlarms,
+    /// Keys and credentials.
+    pub vault: Arc<Vault>,
+    /// Prompts and music.
+    pub sounds: Arc<AudioCache>,
+    /// Speaks texts.
+    pub voices: Arc<TtsEngine>,
+    /// The announcements that are part of the program.
+    pub speech: SystemPrompts,
+    /// RTP.
+    pub engine: Engine,
+    /// Records calls.
+    pub recorder: Recorder,
+    /// The recordings of this node.
+    pub recordings: Arc<Recordings>,
+    /// The call limiter.
+    pub limiter: CallLimiter,
+    /// New calls that wait for their commit.
+    pub arriving: ArrivalLimiter,
+    /// The same for registrations, so that neither crowds out the other.
+    pub registering: ArrivalLimiter,
+    /// Replay protection of digest answers.
+    pub verifier: Verifier,
+    /// Failed logins.
+    pub logins: failed_logins::SipLoginThrottle,
+    /// Sources that guess passwords or search for accounts.
+    pub suspects: bans::BanTracker,
+    /// Phones that do not answer when they are asked for their password.
+    pub unanswered: ignored_challenge::IgnoredChallenges,
+    /// Phones whose extension the site does not have.
+    pub unknown: unknown_extension::UnknownExtensions,
+    /// Calls of callers who have proved nothing.
+    pub strangers: guests::GuestLimits,
+    /// Lets them prove where they are.
+    pub proving: return_routability::RoutabilityKey,
+    /// Answers to calls over trunks that nobody has acknowledged.
+    pub unacknowledged: missing_ack::MissingAckMonitor,
+    /// The routes to carriers that are to be checked.
+    pub routes: route_check::RouteMonitor,
+    /// Calls refused by carriers, and to them.
+    pub refusals: rejections::Rejections,
+    /// Callers whom nobody can answer.
+    pub lost_callers: unknown_did::UnknownDids,
+    /// Callers from addresses of no trunk who gave no account.
+    pub no_account: unknown_source::UnknownSources,
+    /// Phones that have lost their registration.
+    pub phones_gone: mass_expiry::MassExpiryMonitor,
+    /// Phones whose registration was ended from another host.
+    pub pushed_out: displaced::DisplacedRegistrations,
+    /// The limits of each extension.
+    pub extensions: extension_limits::ExtensionLimits,
+    /// Numbers and devices of a site, indexed for the look-ups of each call.
+    pub directories: DirectoryCache,
+    /// Addresses of the hosts that trunks name.
+    pub names: Arc<dns::DnsCache>,
+    /// Answers what flows look up.
+    pub look_ups: Arc<Lookups>,
+    /// Voice bots and listen-only streams.
+    streams: streams::Streams,
+    /// SIP ports.
+    pub ports: SipPorts,
+    /// The certificate shown to carriers that ask for one.
+    pub shown: tls::TrunkClientCert,
+    /// The legs of this node.
+    pub legs: LegTable,
+    /// Legs whose far ends send no audio.
+    pub silent: rtp_timeout::RtpTimeouts,
+    /// How calls sound.
+    pub quality: quality::AudioQualityTracker,
+    /// Events of SIP legs. The sender may not wait, so the channel has no bound of its own: the
+    /// events of each leg are bounded, and so is the number of legs.
+    pub reports: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
+    /// Orphaned legs whose far ends have given a final answer. The rows bound their number.
+    pub released: mpsc::Sender<LegId>,
+    /// Orphaned legs that this node has told, as long as their rows exist.
+    pub told: parking_lot::Mutex<std::collections::BTreeSet<LegId>>,
+    /// The disk of the node's data.
+    pub disk: Arc<DiskWatch>,
+    /// Service addresses this process put on the machine's interfaces.
+    pub interfaces: Arc<interface::Interfaces>,
+    /// The same for routed addresses.
+    host_routes: HostRoutes,
+    fallbacks: Arc<survivability::fallback::FallbackAddresses>,
+    routing: RoutingConfig,
+    /// Moves addresses in the operator's network.
+    pub address_hook: Arc<AddressHook>,
+    /// The runtime of telephony. A connection opened on another one would end with that one.
+    pub runtime: tokio::runtime::Handle,
+    /// Set when telephony stops, so that no address is bound again.
+    pub stopped: std::sync::atomic::AtomicBool,
+    /// Signalling; set right after it has started, before any address is bound.
+    endpoint: std::sync::OnceLock<Endpoint>,
+    /// Call actors; set before any address is bound.
+    call_registry: std::sync::OnceLock<CallRegistry>,
+    /// True for the telephony of [`survivability`], whose state and commands are private to this node.
+    is_local: bool,
+    /// Set in the other one, before any address is bound.
+    survivor: std::sync::OnceLock<Survivability>,
+    /// The recordings of the cluster.
+    pub catalog: Catalog,
+    /// Set together with the call actors.
+    actors: std::sync::OnceLock<Arc<ActorHost>>,
+    register_cseqs: registration::SequenceNumbers,
+}
+
+impl Shared {
+    /// Signalling.
+    pub fn endpoint(&self) -> Option<&Endpoint> {
+        self.endpoint.get()
+    }
+
+    /// All actors of this node.
+    pub fn actors(&self) -> Option<&Arc<ActorHost>> {
+        self.actors.get()
+    }
+
+    /// Call actors.
+    pub fn call_registry(&self) -> Option<&CallRegistry> {
+        self.call_registry.get()
+    }
+
+    /// A place for a stranger's call; `is_there` if the source has proved where it is. `None` for a source in a trusted
+    /// network: no limit applies there.
+    ///
+    /// # Errors
+    /// Why there is no place.
+    pub fn admit_guest(
+        &self,
+        (source, is_there): (IpAddr, bool),
+        address: IpAddr,
+    ) -> Result<Option<guests::GuestPermit>, guests::GuestRejection> {
+        if self.trusts(source) {
+            return Ok(None);
+        }
+        let now = std::time::Instant::now();
+        let place = self.strangers.admit((source, is_there), address, now);
+        place.map(Some)
+    }
+
+    /// True for a source in a trusted network of the node file.
+    pub fn trusts(&self, source: IpAddr) -> bool {
+        let endpoint = self.endpoint();
+        endpoint.is_some_and(|endpoint| endpoint.trusts(source))
+    }
+
+    /// Whether this node holds a service address now, and at which epoch.
+    pub fn held_epoch(&self, address: IpAddr) -> Option<u32> {
+        let state = self.state.read();
+        let row = state.addresses.get(&address)?;
+        (row.holder == Some(self.node)).then_some(row.epoch)
+    }
+}
+
+/// Telephony of this node, running. Cheap to clone.
+#[derive(Clone)]
+pub struct Telephony {
+    shared: Arc<Shared>,
+}
+
+/// Why telephony did not start.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The RTP engine refused.
+    #[error("the RTP engine cannot start: {0}")]
+    Media(#[from] strowger_media::StartError),
+    /// A thread for recordings could not be started.
+    #[error("the recorder cannot start: {0}")]
+    Recorder(#[from] std::io::Error),
+    /// The actor system refused.
+    #[error("the call actors cannot start: {0}")]
+    Actors(#[from] Box<ractor::SpawnErr>),
+}
+
+impl Telephony {
+    /// Starts telephony. An address is bound only after the state says that this node is up and
+    /// holds it.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub async fn start(parts: TelephonyDeps) -> Result<Self, StartError> {
+        let port_pairs = parts.media.ports.len() / 2;
+        let pairs_max = parts.media.pairs_max;
+        let (engine, media_events) = Engine::start(parts.media)?;
+        let catalog =
+            Catalog::new(&parts.cluster, &parts.vault).with_archive(parts.archive.clone());
+        let recordings = Recordings::new(Arc::clone(&parts.disk), parts.witness);
+        let (conditions, wakes) = (&parts.conditions, &parts.wakes);
+        let recorder = writer::start(
+            &engine,
+            recordings.clone(),
+            catalog.clone(),
+            parts.state.clone(),
+            conditions,
+            wakes.deletions(),
+        )?;
+        replication::start(
+            catalog.clone(),
+            recordings.clone(),
+            parts.state.clone(),
+            conditions,
+            wakes.replicas(),
+        );
+        let (released, answers) = mpsc::channel(limits::RELEASES_WAITING_MAX);
+        let look_ups = Lookups::new(
+            parts.cluster.clone(),
+            parts.state.clone(),
+            Arc::clone(&parts.vault),
+            conditions.clone(),
+        );
+        let (names, interfaces, fallbacks) = (Arc::default(), Arc::default(), Arc::default());
+        let address_hook = Arc::new(AddressHook::new(
+            parts.routing.hook.clone(),
+            parts.node,
+            parts.disk.dir(),
+            conditions.clone(),
+        ));
+        let build = |state: SharedState, log: SharedProposer, is_local: bool| {
+            let (reports, reported) = mpsc::unbounded_channel();
+            let shared = Arc::new(Shared {
+                node: parts.node,
+                address: parts.address,
+                commands: CommandClient::new(log).gated_by(state.clone()),
+                cluster: parts.cluster.clone(),
+                state,
+                conditions: conditions.clone(),
+
+                vault: parts.vault.clone(),
+                catalog: catalog.clone(),
+                sounds: parts.sounds.clone(),
+                voices: parts.voices.clone(),
+                speech: SystemPrompts::load(),
+                engine: engine.clone(),
+                recorder: recorder.clone(),
+                recordings: recordings.clone(),
+                limiter: CallLimiter::new(strowger_actors::limits::CALLS_MAX),
+                arriving: ArrivalLimiter::default(),
+                registering: ArrivalLimiter::default(),
+                verifier: Verifier::new(),
+                logins: failed_logins::SipLoginThrottle::default(),
+                suspects: bans::BanTracker::default(),
+                unanswered: ignored_challenge::IgnoredChallenges::default(),
+                unknown: unknown_extension::UnknownExtensions::default(),
+                strangers: guests::GuestLimits::new(port_pairs, pairs_max),
+                proving: return_routability::RoutabilityKey::default(),
+                unacknowledged: missing_ack::MissingAckMonitor::default(),
+                routes: route_check::RouteMonitor::default(),
+                refusals: rejections::Rejections::default(),
+                lost_callers: unknown_did::UnknownDids::default(),
+                no_account: unknown_source::UnknownSources::default(),
+                phones_gone: mass_expiry::MassExpiryMonitor::default(),
+                pushed_out: displaced::DisplacedRegistrations::default(),
+                extensions: extension_limits::ExtensionLimits::new(port_pairs.min(pairs_max)),
+                directories: DirectoryCache::default(),
+                names: Arc::clone(&names),
+                look_ups: look_ups.clone(),
+                streams: streams::Streams::default(),
+                ports: parts.ports,
+                shown: parts.shown.clone(),
+                legs: LegTable::default(),
+                silent: rtp_timeout::RtpTimeouts::default(),
+                quality: quality::AudioQualityTracker::default(),
+                reports,
+                released: released.clone(),
+                told: parking_lot::Mutex::default(),
+                disk: parts.disk.clone(),
+                interfaces: Arc::clone(&interfaces),
+                host_routes: HostRoutes::default(),
+                fallbacks: Arc::clone(&fallbacks),
+                routing: parts.routing.clone(),
+                address_hook: Arc::clone(&address_hook),
+                runtime: tokio::runtime::Handle::current(),
+                stopped: std::sync::atomic::AtomicBool::new(false),
+                endpoint: std::sync::OnceLock::new(),
+                call_registry: std::sync::OnceLock::new(),
+                is_local,
+                survivor: std::sync::OnceLock::new(),
+                actors: std::sync::OnceLock::new(),
+                register_cseqs: registration::SequenceNumbers::default(),
+            });
+            strowger_supervisor::spawn_consumer(
+                &shared.task_name("leg-events"),
+                &shared,
+                reported,
+                legs::run,
+            );
+            shared
+        };
+        let shared = build(parts.state, Arc::new(parts.cluster.clone()), false);
+        let log = LocalLog::new(parts.node, parts.new_machine);
+        let local = build(log.state.clone(), log.clone(), true);
+        let endpoint = Endpoint::start(parts.sip, Arc::new(SipHandler::new(Arc::clone(&shared))));
+        start_calls(&local, endpoint.clone(), log.wakes.clone()).await?;
+        let _ = shared
+            .survivor
+            .set(Survivability::start(&shared, local, log));
+        start_calls(&shared, endpoint, parts.wakes.clone()).await?;
+        playback::forward_media_events(Arc::clone(&shared), media_events);
+        strowger_supervisor::spawn_consumer(
+            "leg-release",
+            &shared,
+            answers,
+            orphaned_legs::report_ended,
+        );
+        membership::start(&shared, wakes, parts.witness);
+        tasks::start(&shared, wakes, parts.name_servers, parts.zone);
+        Ok(Self { shared })
+    }
+
+    /// Shared by all parts; for metrics and status.
+    pub fn shared(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+
+    /// True if every service address that the state gives this node is bound.
+    pub fn is_serving(&self) -> bool {
+        let Some(endpoint) = self.shared.endpoint() else {
+            return false;
+        };
+        let bound = endpoint.bound_addresses();
+        let state = self.shared.state.read();
+        state
+            .addresses
+            .values()
+            .filter(|row| row.holder == Some(self.shared.node))
+            .all(|row| bound.contains(&row.address))
+    }
+
+    /// Takes in a message from another node. False when it is not a telephony message.
+    pub fn handle_peer_message(&self, body: &[u8]) -> bool {
+        peer_relay::handle_peer_message(&self.shared, body) || actors::receive(&self.shared, body)
+    }
+
+    /// Closes every socket.
+    pub async fn stop(&self) {
+        self.shared
+            .stopped
+            .store(true, std::sync::atomic::Ordering::SeqCst);
+        let mut vacated = Vec::new();
+        if let Some(endpoint) = self.shared.endpoint() {
+            for address in endpoint.bound_addresses() {
+                vacated.extend(endpoint.unbind(address).await);
+            }
+            endpoint.shutdown().await;
+        }
+        self.shared.engine.stop();
+        self.shared.interfaces.remove_all().await;
+        self.shared.host_routes.remove_all().await;
+        self.shared.address_hook.stop();
+        // Phones that connect again at once are not refused until the addresses are off the interfaces.
+        drop(vacated);
+        failover::reset_filter::remove(&self.shared).await;
+        info!("telephony has stopped");
+    }
+}
+
+/// Starts the call actors for the state of `shared`.
+async fn start_calls(
+    shared: &Arc<Shared>,
+    endpoint: Endpoint,
+    wakes: WakeHub,
+) -> Result<(), StartError> {
+    let _ = shared.endpoint.set(endpoint);
+    let context = CallContext {
+        state: shared.state.clone(),
+        commands: shared.commands.clone(),
+        legs: Arc::new(legs::NodeLegs::new(Arc::clone(shared))),
+        node: shared.node,
+    };
+    let call_registry = CallRegistry::start(shared.node, context)
+        .await
+        .map_err(Box::new)?;
+    let dispatcher = WakeDispatcher {
+        node: shared.node,
+        incarnation: shared.cluster.incarnation(),
+        state: shared.state.clone(),
+        call_registry: call_registry.clone(),
+        limiter: shared.limiter.clone(),
+    };
+    let host = actors::start(shared, &wakes, call_registry.clone()).await;
+    let _ = shared.actors.set(host.map_err(Box::new)?);
+    let _ = shared.call_registry.set(call_registry);
+    shared.spawn("stored-calls", legs::redeliver_stored);
+    strowger_supervisor::spawn(
+        &shared.task_name("call-wakeups"),
+        &dispatcher,
+        move |dispatcher| {
+            // A crash may have dropped a batch of wake-ups.
+            dispatcher.call_registry.wake(&strowger_state::Wake::All);
+            dispatcher.dispatch(wakes.clone())
+        },
+    );
+    strowger_supervisor::spawn(
+        &shared.task_name("call-sweep"),
+        &dispatcher,
+        WakeDispatcher::sweep,
+    );
+    Ok(())
+}

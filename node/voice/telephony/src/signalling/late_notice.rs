@@ -1,0 +1,205 @@
+//! The late-answer notice: an agent who answers when the caller is gone hears so before the leg
+//! is ended. The caller has left, or another agent of a ring-all answered first.
+//!
+//! Invariants: only the end of that leg waits for the notice. The notice takes no longer than
+//! its recording, and never longer than 5 s. A leg that cannot hear it is ended at once.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strowger_actors::ports::LegEvent;
+use strowger_audio::speech::prompt_pack::Phrase;
+use strowger_media::Repeat;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{CallRow, Cause, LegRole};
+use strowger_model::ids::LegId;
+use strowger_model::ivr::speech::{Announcement, Language};
+use strowger_sip::leg::Leg;
+use strowger_state::State;
+use strowger_supervisor::task;
+use tokio::sync::Notify;
+use tracing::debug;
+
+use crate::Shared;
+use crate::audio::playback::{leg_key, system_prompt};
+use crate::legs::{accept_sdp, report_event};
+
+/// The notice is cut off after this time.
+const LONGEST: Duration = Duration::from_secs(5);
+/// If the end of the notice has not been reported this long after it was due, it never will be.
+const SLACK: Duration = Duration::from_millis(200);
+
+/// The late-answer notice of a leg.
+#[derive(Default)]
+pub(crate) struct LateNotice {
+    /// Its language; `None` if this leg gets no notice.
+    pub language: Option<Language>,
+    /// Why we ended the leg, once we did.
+    pub ending: Option<Cause>,
+    /// It is being played, at most until then.
+    until: Option<Instant>,
+    /// Wakes the task that waits for the end of the notice.
+    said: Arc<Notify>,
+}
+
+/// The language of the late-answer notice for a leg: that of the agent's queue. `None` for
+/// other parties.
+pub fn language(state: &State, call: &CallRow, role: &LegRole) -> Option<Language> {
+    let visit = call.visit.as_ref();
+    let visit = visit.filter(|_| matches!(role, LegRole::Agent(_)))?;
+    let spec = state.site(&call.tenant)?.queues.get(&visit.queue)?;
+    Some(spec.treatment.language)
+}
+
+/// Called when a leg is to be ended. True if its far end has just answered and hears the notice
+/// first; then the leg ends by itself.
+pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
+    let known = shared.legs.with_entry(leg, |entry| {
+        let again = entry.late_notice.ending.replace(cause).is_some();
+        let heard = entry.is_negotiated();
+        let sip = entry.sip.clone().filter(|_| !again);
+        sip.filter(|_| entry.late_notice.language.is_some())
+            .map(|sip| (sip, heard))
+    });
+    let Some((sip, heard)) = known.flatten() else {
+        return false;
+    };
+    // Only an answer that nobody has acknowledged yet can have crossed our ending.
+    if !may_be_told(shared, leg, cause) || sip.ack(None).is_err() {
+        return false;
+    }
+    // If the far end has not described its audio, the event with its answer is still on its way to
+    // `crossed`.
+    !heard || tell(shared, leg, sip)
+}
+
+/// The far end answered a leg that we have ended already. The answer of a carrier is reported although nobody hears
+/// a notice there: it costs a minute.
+pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
+    let known = shared.legs.with_entry(leg, |entry| {
+        let ending = entry.late_notice.ending.unwrap_or(Cause::NORMAL);
+        let told = entry.late_notice.until.is_some();
+        entry.sip.clone().map(|sip| (sip, ending, told))
+    });
+    // The leg has ended for us; its SIP leg ends it by its own timer.
+    let Some((sip, ending, told)) = known.flatten() else {
+        return;
+    };
+    let taken = sdp.is_some_and(|sdp| accept_sdp(shared, leg, sdp).is_ok());
+    let told = told || taken && may_be_told(shared, leg, ending) && tell(shared, leg, sip.clone());
+    let facts = shared.legs.with_entry(leg, |entry| {
+        let notice = &entry.late_notice;
+        let is_billed = notice.language.is_none() && notice.ending.is_some();
+        (told || is_billed).then(|| entry.answer_details(&shared.vault))
+    });
+    if let Some(facts) = facts.flatten() {
+        report_event(shared, leg, LegEvent::Answered(facts));
+    }
+    if !told {
+        end(leg, &sip, ending);
+    }
+}
+
+/// True once we have begun to end this leg.
+pub fn is_ended(shared: &Shared, leg: LegId) -> bool {
+    let ended = |entry: &mut crate::legs::LegEntry| {
+        entry.late_notice.ending.is_some() && entry.late_notice.language.is_some()
+    };
+    shared.legs.with_entry(leg, ended).unwrap_or(false)
+}
+
+/// The notice has been played.
+pub fn on_played(shared: &Shared, leg: LegId) {
+    let said = shared
+        .legs
+        .with_entry(leg, |entry| entry.late_notice.said.clone());
+    if let Some(said) = said {
+        said.notify_one();
+    }
+}
+
+/// How much time is left for the notice on this leg.
+pub fn time_left(shared: &Shared, leg: LegId) -> Option<Duration> {
+    let until = shared.legs.with_entry(leg, |entry| entry.late_notice.until);
+    let until = until.flatten()?;
+    Some(until.saturating_duration_since(Instant::now()))
+}
+
+/// True if the notice would be true, and this node may still signal for the call. An agent who
+/// answered at another of the same agent's phones gets no notice, nor one whose phone is called anew.
+fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
+    let quiet = shared.endpoint().is_none_or(|endpoint| endpoint.is_quiet());
+    if quiet || !matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
+        return false;
+    }
+    let Some(call) = shared.legs.call_of(leg) else {
+        return false;
+    };
+    let state = shared.state.read();
+    let row = state.calls.get(&call);
+    let own = row.and_then(|row| Some((row, row.leg(leg)?.transport_role())));
+    own.is_some_and(|(row, role)| match role {
+        LegRole::Agent(agent) => {
+            row.agent.as_ref() != Some(agent) && !row.is_auto_answer_redial(leg)
+        }
+        LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
+            false
+        }
+    })
+}
+
+/// Plays the notice and then ends the leg. False when it cannot be played.
+fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
+    let language = shared
+        .legs
+        .with_entry(leg, |entry| entry.late_notice.language);
+    let Some(language) = language.flatten() else {
+        return false;
+    };
+    let words = system_prompt(
+        shared,
+        language,
+        Phrase::Announcement(&Announcement::CallerLeft),
+    );
+    let length = Duration::from_millis(words.duration_ms());
+    if length.is_zero() {
+        return false;
+    }
+    let longest = (length + SLACK).min(LONGEST);
+    let audio = Audio::Say(language, Announcement::CallerLeft);
+    let said = shared.legs.with_entry(leg, |entry| {
+        entry.late_notice.until = Some(Instant::now() + longest);
+        entry.late_notice.said.clone()
+    });
+    let Some((token, said)) = shared.legs.next_play(leg, audio).zip(said) else {
+        return false;
+    };
+    let key = leg_key(leg);
+    // The leg may still hear what came before the answer.
+    let _ = shared.engine.unbridge(key);
+    if let Err(why) = shared.engine.play(key, words, Repeat::Once, token) {
+        debug!(%leg, %why, "cannot notify an agent who answered too late");
+        shared
+            .legs
+            .with_entry(leg, |entry| entry.late_notice.until = None);
+        return false;
+    }
+    let shared = Arc::clone(shared);
+    task::spawn(async move {
+        // If it takes too long, it is cut off.
+        let _ = tokio::time::timeout(longest, said.notified()).await;
+        let ending = shared.legs.with_entry(leg, |entry| {
+            entry.late_notice.until = None;
+            entry.late_notice.ending
+        });
+        end(leg, &sip, ending.flatten().unwrap_or(Cause::NORMAL));
+    });
+    true
+}
+
+fn end(leg: LegId, sip: &Leg, cause: Cause) {
+    if let Err(why) = sip.bye(Some(cause.q850)) {
+        // The far end has ended the leg already.
+        debug!(%leg, %why, "cannot send BYE");
+    }
+}
