@@ -20,7 +20,7 @@ BUILD_DEBUG := $(HUGE_PAGES) $(DEV) cargo build --locked --workspace --bin strow
 BUILD_FROM = packaging/dev/programs-of.sh "$(FROM)" "$(OUT)"
 TESTS := packaging/dev/run_tests.py --locked
 # Runs end-to-end tests one at a time, and shows their output.
-E2E := $(TESTS) --workspace --test exchange --no-capture
+E2E := $(TESTS) --workspace --test e2e --no-capture
 # The slots of .config/nextest.toml. They stop growing at eight cores, to bound the clusters' memory.
 THREADS ?= $(shell echo $$((6 * ($$(nproc) < 8 ? $$(nproc) : 8))))
 
@@ -69,7 +69,7 @@ test: export PROPTEST_RNG_SEED ?= 1
 test: SELECTED = --workspace $(if $(SUITE),--test $(SUITE),--tests)
 test: ## Run the tests: [SUITE=NAME] [ONLY=WORD], or only compile them: NO_RUN=1
 	@packaging/setup.sh test
-	$(if $(filter exchange,$(SUITE)),$(BUILD_DEBUG))
+	$(if $(filter e2e,$(SUITE)),$(BUILD_DEBUG))
 ifdef NO_RUN
 	$(HUGE_PAGES) $(DEV) cargo test --locked $(SELECTED) --no-run
 else
@@ -90,7 +90,7 @@ test-long-crates test-long-scenarios test-long-failover test-long-providers test
 
 test-long-core test-long-sim: test-long-%:
 	@packaging/setup.sh build
-	$(RUN) $(TESTS) --release --workspace --test $(subst core,centre,$*) --test-threads $(THREADS) $(OF_PART)
+	$(RUN) $(TESTS) --release --workspace --test $(subst core,state_machine,$*) --test-threads $(THREADS) $(OF_PART)
 
 # Unoptimised, the test phones would need more CPU than the cluster.
 test-long-load: export STROWGER_LATENCY = 1
@@ -202,8 +202,8 @@ record-golden: export STROWGER_CAPTURE_LOGS = $(abspath $(OUT))/captured-logs
 record-golden:
 	@packaging/setup.sh test
 	rm -rf "$$STROWGER_CAPTURE_LOGS" && mkdir -p "$$STROWGER_CAPTURE_LOGS"
-	$(DEV) $(TESTS) --workspace --test centre --test-threads $(THREADS)
-	$(DEV) $(TESTS) --workspace --test centre --ignored-by 'make record WHAT=golden'
+	$(DEV) $(TESTS) --workspace --test state_machine --test-threads $(THREADS)
+	$(DEV) $(TESTS) --workspace --test state_machine --ignored-by 'make record WHAT=golden'
 
 record-fixtures:
 	$(foreach name,FROM FORMAT,$(call require,$(name),make record WHAT=fixtures FROM=COMMIT FORMAT=level-N))

@@ -52,7 +52,7 @@ pub fn is_recording() -> bool {
 pub fn golden_log(level: u32) -> PathBuf {
     let suffix = if level < 3 { "log" } else { "log.gz" };
     path(&format!(
-        "actors/engine/tests/centre/golden-{level}.{suffix}"
+        "actors/engine/tests/state_machine/encoding/golden-{level}.{suffix}"
     ))
 }
 
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     const LISTINGS: [&str; 4] = [
-        "actors/engine/tests/centre/frozen",
+        "actors/engine/tests/state_machine/encoding/frozen",
         "cluster/tests/frozen/disk",
         "cluster/tests/frozen/wire",
         "node/tests/frozen",

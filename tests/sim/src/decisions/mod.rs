@@ -31,7 +31,8 @@ const TOLD: usize = 12;
 pub type Log = Vec<(EntryMeta, Vec<Proposal>)>;
 
 /// The log that the core's own tests keep.
-const GOLDEN: &str = include_str!("../../../../actors/engine/tests/centre/golden-1.log");
+const GOLDEN: &str =
+    include_str!("../../../../actors/engine/tests/state_machine/encoding/golden-1.log");
 
 /// The log that the core's own tests keep.
 ///

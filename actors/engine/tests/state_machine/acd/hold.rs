@@ -1,0 +1,78 @@
+//! Callers of a queue whom an agent holds for long.
+
+use strowger_model::acd::agent::AgentState;
+use strowger_model::ids::{CallId, LegId};
+use strowger_model::limits;
+use strowger_model::time::TimeMs;
+
+use crate::harness::{World, held, site};
+use crate::pbx::transfer::{hangs_up, transfers};
+
+/// After so long on hold callers go back to the queue.
+const RETURN_MS: u64 = 300_000;
+
+/// Amy talks with a caller and holds: the call, and her leg.
+fn on_hold() -> (World, CallId, LegId) {
+    let mut site = site();
+    for queue in site.queues.values_mut() {
+        queue.hold_return_ms = RETURN_MS;
+    }
+    let mut world = World::with_site(site);
+    for extension in ["1001", "1002", "1006"] {
+        world.register(extension, "desk", 3_600);
+    }
+    world.sign_in("amy");
+    let call = world.call("anonymous", "4008");
+    world.agent_answers(call);
+    let amy = world.far_leg(call);
+    world.observe(call, vec![held(amy, true)]);
+    world.run();
+    (world, call, amy)
+}
+
+/// True if supervisors are told that the caller is held for too long.
+fn is_told(world: &World, call: CallId) -> bool {
+    let now = TimeMs(world.now);
+    world.state(|state| state.overdue_hold(&state.calls[&call], now).is_some())
+}
+
+#[test]
+fn forgotten_caller_goes_back_to_the_front_of_the_queue() {
+    let (mut world, call, _) = on_hold();
+    world.advance(limits::HOLD_MAX_MS - 1);
+    assert!(!is_told(&world, call));
+    world.advance(1);
+    assert!(is_told(&world, call));
+    let later = world.call("anonymous", "4008");
+    world.advance(RETURN_MS - limits::HOLD_MAX_MS - 1);
+    assert_eq!(world.word(call), "held");
+    world.advance(1);
+    assert_eq!(world.word(call), "queued");
+    assert!(!is_told(&world, call));
+    assert_eq!(world.agent("amy"), AgentState::WrapUp);
+    world.sign_in("bob");
+    assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
+    assert_eq!(world.offered_to(later), None);
+    world.agent_answers(call);
+    world.leaves(call);
+    let passed = [("amy".to_string(), "queue:support".to_string(), 200)];
+    assert_eq!(transfers(&world, call), passed);
+}
+
+#[test]
+fn caller_waits_while_the_agent_asks_a_colleague() {
+    let (mut world, call, amy) = on_hold();
+    let asked = world.call("1001", "1006");
+    let colleague = world.far_leg(asked);
+    world.answers(asked, colleague);
+    world.advance(RETURN_MS);
+    assert_eq!(world.word(call), "held");
+    // A hold that begins anew counts from then on.
+    world.observe(call, vec![held(amy, false)]);
+    world.observe(call, vec![held(amy, true)]);
+    hangs_up(&mut world, asked, colleague);
+    world.advance(RETURN_MS - 1);
+    assert_eq!(world.word(call), "held");
+    world.advance(1);
+    assert_eq!(world.word(call), "queued");
+}

@@ -1,0 +1,24 @@
+//! ACD: queues, agents and callbacks.
+
+mod abandoned;
+mod agent_first;
+mod answer;
+pub(crate) mod callback;
+mod callback_hours;
+mod devices;
+mod dispatch;
+mod expected_wait;
+mod fairness;
+mod hold;
+mod loans;
+mod membership;
+mod monitoring;
+mod outage;
+mod queue;
+mod queue_pickup;
+mod random_days;
+mod redial;
+pub(crate) mod survey;
+mod tiers;
+mod treatment;
+mod unreachable_phones;

@@ -1,0 +1,3 @@
+//! Circuit breakers.
+
+mod trunks_and_bots;

@@ -1,0 +1,104 @@
+//! What a flow attaches to a call, and how that routes it.
+
+use strowger_model::acd::skill::SkillRule;
+use strowger_model::ids::{AgentId, CallId};
+use strowger_model::site::{Attribute, CollectSpec, DigitRule, FlowSpec, FlowStep, IvrTarget};
+
+use crate::crm::customers::{LEE, profile, put};
+use crate::harness::World;
+use crate::ivr::menu::{house, queue, sound, types, world};
+
+/// 5001 asks for a customer id. Customer 42 is gold, and only bob speaks German.
+fn centre(attributes: Vec<Attribute>) -> World {
+    let mut site = house();
+    let ask = FlowStep::Ask(CollectSpec {
+        accept: Vec::new(),
+        prompt: sound(1),
+        digits: DigitRule::Any {
+            least: 2,
+            most: 2,
+            into: "account".into(),
+        },
+        wait_ms: 5_000,
+        tries: 1,
+        otherwise: IvrTarget::HangUp,
+    });
+    let mut steps = vec![
+        ask,
+        FlowStep::Set {
+            name: "_balance".into(),
+            to: "9".into(),
+        },
+    ];
+    steps.extend(attributes.into_iter().map(FlowStep::Assign));
+    steps.push(FlowStep::Go(IvrTarget::To(queue("support"))));
+    site.flows.insert("order".into(), FlowSpec::new(steps));
+    let bob = site
+        .agents
+        .get_mut(&AgentId::from("bob"))
+        .expect("in the site");
+    bob.skills.insert("german".into(), 3);
+    let mut world = world(site);
+    let mut customer = profile("42", &[]);
+    customer.tier = Some("gold".into());
+    put(&mut world, customer);
+    world
+}
+
+fn call(world: &mut World, from: &str, account: &str) -> CallId {
+    let call = world.call(from, "5001");
+    world.run();
+    types(world, call, account);
+    call
+}
+
+#[test]
+fn flow_sets_customer_and_priority_and_its_input_reaches_the_cdr() {
+    let mut world = centre(vec![
+        Attribute::Customer("{account}".into()),
+        Attribute::Priority(7),
+    ]);
+    for (from, account, customer, priority) in
+        [(LEE, "42", Some("42".into()), 57), ("1005", "43", None, 7)]
+    {
+        let call = call(&mut world, from, account);
+        assert_eq!(
+            world.row(call).visit.map(|visit| visit.priority),
+            Some(priority)
+        );
+        world.leaves(call);
+        let cdr = world.cdr(call);
+        assert_eq!(cdr.customer, customer);
+        assert_eq!(
+            cdr.data,
+            [("account".to_owned(), account.to_owned())].into()
+        );
+    }
+}
+
+#[test]
+fn skill_of_a_call_applies_while_somebody_at_work_has_it() {
+    let german = || vec![Attribute::Skill(SkillRule::AtLeast("german".into(), 2))];
+    let mut world = centre(german());
+    world.sign_in("amy");
+    world.advance(1_000);
+    world.sign_in("bob");
+    let (first, second) = (
+        call(&mut world, "1005", "11"),
+        call(&mut world, "1006", "12"),
+    );
+    assert_eq!(world.offered_to(first).as_deref(), Some("bob"));
+    let delay = world.state(|state| {
+        state
+            .live_wait_reason(&state.calls[&second])
+            .map(|delay| delay.as_str())
+    });
+    assert_eq!(delay, Some("skills"));
+    let plain = world.call("1007", "4008");
+    assert_eq!(world.offered_to(plain).as_deref(), Some("amy"));
+
+    let mut world = centre(german());
+    world.sign_in("amy");
+    let call = call(&mut world, "1005", "11");
+    assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
+}

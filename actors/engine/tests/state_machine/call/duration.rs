@@ -1,0 +1,53 @@
+//! Maximum call duration.
+
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{Cause, ConfirmationTone, Disposition};
+
+use crate::harness::{World, site};
+use crate::pbx::transfer::{hears, refer, talk};
+
+fn world(max_call_ms: u64) -> World {
+    let mut site = site();
+    site.max_call_ms = max_call_ms;
+    let mut world = World::with_site(site);
+    for extension in ["1005", "1006"] {
+        world.register(extension, "desk", 3_600);
+    }
+    world
+}
+
+#[test]
+fn a_transferred_call_is_warned_and_ends_on_time() {
+    let mut world = world(120_000);
+    let (call, near, far) = talk(&mut world, "+4930555001", "1005");
+    // `talk` has used 10 s.
+    world.advance(50_000);
+    refer(&mut world, call, far, "1006");
+    let third = world.leg_at(call, "sip:1006@desk");
+    world.answers(call, third);
+    world.advance(30_500);
+    assert_eq!(
+        hears(&world, call, near),
+        Audio::Tone(ConfirmationTone::Refused)
+    );
+    world.advance(29_000);
+    assert_eq!(hears(&world, call, near), Audio::Bridge(third));
+    world.advance(1_000);
+    let cdr = world.cdr(call);
+    assert_eq!(
+        (cdr.disposition, cdr.cause),
+        (Disposition::Answered, Cause::MAX_DURATION)
+    );
+}
+
+#[test]
+fn emergency_calls_and_callbacks_are_unlimited() {
+    let mut world = world(7_200_000);
+    for (from, to) in [("1005", "112"), ("+4930555001", "1005")] {
+        world.register("1005", "desk", 3_600);
+        let (call, ..) = talk(&mut world, from, to);
+        world.advance(7_300_000);
+        assert_eq!(world.word(call), "bridged", "{to}");
+        world.leaves(call);
+    }
+}

@@ -1,0 +1,196 @@
+//! Steps of the date leave timers and durations right, and delete nothing early.
+
+use strowger_model::acd::agent::AgentState;
+use strowger_model::cluster::clock::ClockRow;
+use strowger_model::command::{Command, Rejection, Reply};
+use strowger_model::limits::DAY_MS;
+use strowger_model::ports::time::{ClockStep, StepCause};
+use strowger_model::time::TimeMs;
+
+use crate::acd::callback;
+use crate::harness::{World, site};
+use crate::rows::Copy;
+
+const HOUR: i64 = 3_600_000;
+const DAY: i64 = 24 * HOUR;
+const YEAR: i64 = 365 * DAY;
+
+/// Restarts with all clocks a year ahead.
+pub fn boot_a_year_ahead(world: &mut World) {
+    step(world, YEAR, StepCause::Start);
+    world.advance(120_000);
+}
+
+pub fn step_back_a_year(world: &mut World) {
+    step(world, -YEAR, StepCause::Jump);
+}
+
+fn step(world: &mut World, by_ms: i64, cause: StepCause) {
+    let date_ms = world.now.saturating_add_signed(by_ms);
+    let step = Command::ClockStep(ClockStep { date_ms, cause });
+    assert_eq!(world.propose(step), Reply::Done);
+    world.now = date_ms;
+    assert_eq!(Copy::restored(&world.copy.rows).words(), world.copy.words());
+}
+
+fn clock(world: &World) -> ClockRow {
+    world.state(|state| state.meta.clock.clone())
+}
+
+/// A cluster with one CDR, which is kept for ten days.
+fn with_cdr() -> World {
+    let mut site = site();
+    site.records_days = 10;
+    let mut world = World::with_site(site);
+    world.invite_at(1, "1001", "1003");
+    world
+}
+
+/// Lets running time pass, and counts the CDRs that remain.
+fn cdrs_after(world: &mut World, ms: u64) -> usize {
+    world.now += ms;
+    world.advance(120_000);
+    world.cdrs().len()
+}
+
+/// The seconds until an offer is missed, the wait and talk time of an answered call, and the seconds of its wrap-up.
+fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
+    let lasts = |world: &mut World, state: AgentState| {
+        let is_over = |_: &u64| {
+            world.advance(1_000);
+            world.agent("amy") != state
+        };
+        (1..100).find(is_over).expect("the timer fires")
+    };
+    let mut world = World::at_work(&["amy"]);
+    let call = world.call("1002", "4008");
+    world.advance(2_000);
+    disturb(&mut world);
+    world.agent_answers(call);
+    world.advance(2_000);
+    disturb(&mut world);
+    world.advance(3_000);
+    world.leaves(call);
+    let cdr = world.cdr(call);
+    assert_eq!(cdr.ended_at, TimeMs(world.now));
+    disturb(&mut world);
+    let wrap_s = lasts(&mut world, AgentState::WrapUp);
+    world.call("1002", "4008");
+    disturb(&mut world);
+    let ring_s = lasts(&mut world, AgentState::Offered);
+    let answered_at = cdr.answered_at.expect("answered");
+    [
+        ring_s,
+        answered_at.since(cdr.started_at),
+        cdr.ended_at.since(answered_at),
+        wrap_s,
+    ]
+}
+
+#[test]
+fn timers_and_durations_survive_any_step() {
+    let expected = timings(|_| {});
+    assert!(expected[0] > 1 && expected[3] > 1, "{expected:?}");
+    assert_eq!(expected[1..3], [2_000, 5_000]);
+    for by in [YEAR, -YEAR, 2 * HOUR, -2 * HOUR, 1_500, -1_500] {
+        for cause in [StepCause::Jump, StepCause::LateMajority, StepCause::Start] {
+            let is_downtime = cause == StepCause::Start && by == 1_500;
+            let seen = timings(|world| step(world, by, cause));
+            assert_eq!(
+                seen == expected,
+                !is_downtime,
+                "{by} ms, {cause:?}: {seen:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_callback_aged_by_downtime_is_not_hidden_by_a_younger_call() {
+    let mut world = callback::world();
+    world.register("1005", "desk", 36_000);
+    let call = world.call("anonymous", "4008");
+    let origin = callback::taken(&mut world, "1005");
+    step(&mut world, 2 * HOUR, StepCause::Start);
+    callback::bob_works(&mut world);
+    assert!(callback::attempt(&world, origin).is_some());
+    assert!(world.row(call).is_waiting());
+}
+
+#[test]
+fn retention_ignores_a_jump_until_it_is_confirmed() {
+    for (by, cause) in [(YEAR, StepCause::Start), (4 * DAY, StepCause::Jump)] {
+        let mut world = with_cdr();
+        let before = TimeMs(world.now);
+        step(&mut world, by, cause);
+        assert_eq!(cdrs_after(&mut world, 9 * DAY_MS), 1);
+        assert_eq!(clock(&world).unconfirmed_ms, by.unsigned_abs());
+        assert_eq!(
+            world.propose(Command::ConfirmDate(before)),
+            Reply::Refused(Rejection::Stale)
+        );
+        world.propose(Command::ConfirmDate(TimeMs(world.now)));
+        assert_eq!(cdrs_after(&mut world, 0), 0);
+    }
+}
+
+#[test]
+fn weekends_without_power_need_no_operator() {
+    let mut world = with_cdr();
+    for left in [1, 0, 0, 0] {
+        step(&mut world, 62 * HOUR, StepCause::Start);
+        assert_eq!(cdrs_after(&mut world, 106 * 3_600_000), left);
+        assert_eq!((clock(&world).lag_ms, clock(&world).unconfirmed_ms), (0, 0));
+    }
+}
+
+#[test]
+fn repeated_short_jumps_add_up() {
+    let mut world = with_cdr();
+    for _ in 0..20 {
+        step(&mut world, 2 * DAY, StepCause::Start);
+    }
+    assert_eq!(cdrs_after(&mut world, 5 * DAY_MS), 1);
+    assert!(clock(&world).unconfirmed_ms > 30 * DAY_MS);
+}
+
+#[test]
+fn a_corrected_jump_clears_the_hold_and_its_records_expire_on_time() {
+    let mut world = with_cdr();
+    step(&mut world, YEAR + HOUR, StepCause::Start);
+    world.invite_at(1, "1001", "1003");
+    step(&mut world, -YEAR, StepCause::Jump);
+    assert_eq!(clock(&world).unconfirmed_ms, 0);
+    world.invite_at(1, "1001", "1003");
+    assert_eq!(cdrs_after(&mut world, 9 * DAY_MS), 3);
+    assert_eq!(cdrs_after(&mut world, DAY_MS), 0);
+}
+
+#[test]
+fn backdated_records_get_their_full_period() {
+    let mut world = with_cdr();
+    step(&mut world, -YEAR, StepCause::Jump);
+    assert_eq!(cdrs_after(&mut world, 5 * DAY_MS), 1);
+    world.invite_at(1, "1001", "1003");
+    step(&mut world, YEAR, StepCause::Jump);
+    world.propose(Command::ConfirmDate(TimeMs(world.now)));
+    for (days, left) in [(4, 2), (1, 1), (4, 1), (1, 0)] {
+        assert_eq!(cdrs_after(&mut world, days * DAY_MS), left);
+    }
+}
+
+#[test]
+fn time_that_a_stamp_has_frozen_is_healed() {
+    let mut world = World::at_work(&["amy"]);
+    world.now += YEAR.unsigned_abs();
+    world.register("1001", "desk", 3_600);
+    world.advance(0);
+    let call = world.call("1002", "4008");
+    world.agent_answers(call);
+    world.leaves(call);
+    step(&mut world, -YEAR, StepCause::LateMajority);
+    assert_eq!(world.agent("amy"), AgentState::WrapUp);
+    world.advance(60_000);
+    assert_eq!(world.agent("amy"), AgentState::Ready);
+    assert_eq!(clock(&world).unconfirmed_ms, 0);
+}

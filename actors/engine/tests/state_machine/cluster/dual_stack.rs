@@ -1,0 +1,107 @@
+//! Service addresses of both families: an IPv6 address goes where its IPv4 address goes, so that
+//! a call can have one party at each.
+
+use std::net::IpAddr;
+
+use strowger_model::command::Reply;
+use strowger_model::ids::NodeId;
+use strowger_state::State;
+
+use crate::cluster::nodes::address_of;
+use crate::harness::{World, address, site};
+
+fn companion(n: u8) -> IpAddr {
+    IpAddr::from([0xfd00, 0, 0, 0, 0, 0, 0, u16::from(n)])
+}
+
+/// Six IPv4 addresses, and an IPv6 address for each.
+fn dual() -> World {
+    let mut site = site();
+    site.service_addresses.extend((1..=6).map(companion));
+    World::with_site(site)
+}
+
+/// Each address of a pair that is not held by the same node.
+fn apart(world: &World) -> Vec<u8> {
+    let is_apart =
+        |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
+    (1..=6).filter(is_apart).collect()
+}
+
+#[test]
+fn both_addresses_of_a_pair_have_one_holder_always() {
+    let mut world = dual();
+    assert!(apart(&world).is_empty());
+    world.node_down(2, 1);
+    assert!(apart(&world).is_empty());
+    world.node_up(2, 2);
+    assert!(
+        apart(&world).is_empty(),
+        "and when the shares are evened out"
+    );
+    let held = |world: &World, node| {
+        let is_held = |n: &u8| world.state(|state| state.holder(address(*n))) == Some(NodeId(node));
+        (1..=6).filter(is_held).count()
+    };
+    assert_eq!([1, 2, 3].map(|node| held(&world, node)), [2, 2, 2]);
+    assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
+}
+
+#[test]
+fn a_node_without_an_ipv6_address_still_serves_its_pair() {
+    let mut world = dual();
+    let at = address_of(&world, 2);
+    world.bar(companion(at), &[2]);
+    let (v4, v6) = (address(at), companion(at));
+    world.state(|state| {
+        assert_eq!(state.holder(v4), Some(NodeId(2)));
+        assert_eq!(state.holder(v6), None, "nobody else has it either");
+        assert_eq!(state.local_address_for(v4, v6), None);
+    });
+    world.node_down(2, 1);
+    assert!(apart(&world).is_empty(), "its next holder has both");
+}
+
+#[test]
+fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
+    let mut world = dual();
+    for line in ["1001", "1002"] {
+        world.register(line, "desk", 3_600);
+    }
+    let at = address_of(&world, 2);
+    world.state(|state| {
+        assert_eq!(state.primary_address(companion(at)), address(at));
+        assert_eq!(state.primary_address(address(at)), address(at));
+        assert_eq!(
+            state.local_address_for(address(at), companion(9)),
+            Some(companion(at))
+        );
+        assert_eq!(
+            state.local_address_for(address(at), address(9)),
+            Some(address(at))
+        );
+    });
+    let Reply::Call { call, .. } = world.invite_at(at, "1001", "1002") else {
+        panic!("not admitted");
+    };
+    world.run();
+    // Its IPv6 address leaves the site, but a party may be there.
+    world.apply_site(site(), 1);
+    let is_known =
+        |world: &World| world.state(|state| state.addresses.contains_key(&companion(at)));
+    assert!(is_known(&world));
+    world.leaves(call);
+    world.apply_site(site(), 2);
+    assert!(!is_known(&world));
+}
+
+#[test]
+fn a_site_with_ipv6_alone_spreads_its_addresses() {
+    let mut site = site();
+    site.service_addresses = (1..=3).map(companion).collect();
+    let world = World::with_site(site);
+    let holders = (1..=3).map(|n| world.state(|state| state.holder(companion(n))));
+    let mut holders: Vec<_> = holders.flatten().collect();
+    holders.sort_unstable();
+    assert_eq!(holders, [NodeId(1), NodeId(2), NodeId(3)]);
+}

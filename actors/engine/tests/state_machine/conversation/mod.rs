@@ -1,0 +1,4 @@
+//! Digital channels.
+
+mod conversations;
+mod sms;

@@ -1,0 +1,3 @@
+//! Emergency calls.
+
+mod calls;

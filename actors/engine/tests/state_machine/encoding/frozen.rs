@@ -1,0 +1,172 @@
+//! The encodings of everything a log or a row may hold, recorded in `frozen/`. They keep nodes of
+//! two versions able to understand each other, and each node able to read its older data.
+
+use std::path::Path;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_kit::frozen::Listing;
+use strowger_model::cluster::meta::MetaRow;
+use strowger_model::command::{Command, Reply};
+use strowger_model::conversation::{MessageContent, MessageId};
+use strowger_model::crm::journal::{ImportRun, JournalEntry};
+use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow};
+use strowger_model::crm::{ImportRow, MergedRow, RejectedRow};
+use strowger_model::deadline::Deadline;
+use strowger_model::encoding::{decode_row, encode_positional, encode_row};
+use strowger_model::levels;
+use strowger_model::operations::event::EventRow;
+use strowger_model::operations::progress::{ClusterJob, JobCursor};
+use strowger_model::pbx::registration::{Binding, Register};
+use strowger_model::ports::{FEATURE_LEVEL, Table};
+use strowger_state::compare::CompareRow;
+use strowger_state::table::RowKey;
+use strowger_state::tables::{self, Declaration, Key, Visitor};
+
+/// Adds a table's declared row type to a listing.
+struct RowType(Table, Listing);
+
+impl Visitor for RowType {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
+        &mut self,
+        table: &'static Declaration<R, K>,
+    ) {
+        if table.table == self.0 && !matches!(table.key, Key::Raw(_)) {
+            let name = strowger_kit::frozen::stored_name::<R>();
+            self.1 = std::mem::take(&mut self.1).of::<R>(&name, encode_row, decode_row);
+        }
+    }
+}
+
+/// Adds the types of a table's values, or of its keys. Only raw tables and renamed types need an arm.
+fn table(listing: Listing, table: Table) -> Listing {
+    macro_rules! rows {
+        ($($row:ty),*) => {{
+            listing$(.of::<$row>(&strowger_kit::frozen::stored_name::<$row>(), encode_row, decode_row))*
+        }};
+    }
+    match table {
+        Table::Meta => rows!(MetaRow, CompareRow),
+        Table::ConversationDraft => listing.of::<MessageContent>("Body", encode_row, decode_row),
+        Table::ConversationIndex => rows!(MessageId),
+        Table::Timer => rows!(Deadline),
+        Table::Reply => rows!(Reply),
+        Table::Event => rows!(EventRow),
+        Table::Progress => rows!(ClusterJob, JobCursor),
+        Table::CustomerImport => rows!(ImportRow, RejectedRow, ImportRun, JournalEntry),
+        Table::Merged => rows!(MergedRow),
+        Table::Standing => rows!(SegmentationRow, ProfileCounts),
+        // Another table has their type.
+        Table::ClosedConversation | Table::Erased => listing,
+        _ => {
+            let mut visitor = RowType(table, listing);
+            tables::visit(&mut visitor);
+            visitor.1
+        }
+    }
+}
+
+#[test]
+fn commands_and_rows_keep_their_encodings() {
+    let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
+    let all = Table::ALL.into_iter().fold(commands, table);
+    let all = all.in_order::<Register>("RegisterInOrder", 29, encode_positional, decode_row);
+    let all = all.in_order::<Binding>("BindingInOrder", 25, encode_positional, decode_row);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state_machine/encoding/frozen");
+    all.check(&folder, FEATURE_LEVEL);
+
+    let mut recorded = strowger_kit::frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
+    // The address types of other crates.
+    recorded.retain(|name, _| !name.ends_with("::V4") && !name.ends_with("::V6"));
+    let declared = levels::DECLARED.keys().copied();
+    for name in recorded.keys().map(String::as_str).chain(declared) {
+        assert_eq!(
+            levels::DECLARED.get(name),
+            recorded.get(name),
+            "{name}: src/levels/declared.rs (left) must state the level of the listings (right)"
+        );
+    }
+}
+
+#[test]
+fn tables_keep_their_numbers() {
+    let numbers = Table::ALL.map(|table| (table as u8, table.name()));
+    let kept = [
+        (1, "meta"),
+        (2, "node"),
+        (3, "address"),
+        (4, "site"),
+        (5, "registration"),
+        (6, "call"),
+        (7, "agent"),
+        (8, "queue"),
+        (9, "timer"),
+        (10, "reply"),
+        (11, "event"),
+        (12, "figure"),
+        (13, "blob"),
+        (14, "secret"),
+        (15, "trunk"),
+        (47, "breaker"),
+        (16, "blocklist"),
+        (17, "outage"),
+        (24, "leftover"),
+        (25, "failing"),
+        (28, "place"),
+        (29, "callback"),
+        (30, "hours"),
+        (36, "unreached"),
+        (37, "spending"),
+        (38, "bill"),
+        (39, "ban"),
+        (40, "token"),
+        (41, "phone"),
+        (46, "forwarding"),
+        (48, "target"),
+        (49, "canary"),
+        (50, "subscription"),
+        (51, "campaign"),
+        (45, "lead_list"),
+        (57, "message"),
+        (58, "case_sum"),
+        (59, "erasure"),
+        (62, "progress"),
+        (55, "acknowledgement"),
+        (54, "alarm"),
+        (53, "dead_letter"),
+        (52, "removed"),
+        (64, "cdr"),
+        (65, "cdr_by_call"),
+        (66, "customer"),
+        (67, "record"),
+        (68, "record_by_customer"),
+        (70, "customer_by_number"),
+        (71, "customer_by_name"),
+        (72, "interaction"),
+        (73, "customer_import"),
+        (74, "history"),
+        (75, "history_by_age"),
+        (76, "merged"),
+        (77, "faq"),
+        (79, "owed"),
+        (80, "interval"),
+        (81, "interval_outcome"),
+        (85, "contact"),
+        (87, "statement"),
+        (89, "case"),
+        (90, "explanation"),
+        (91, "case_index"),
+        (92, "standing"),
+        (93, "customer_by_segment"),
+        (94, "task"),
+        (95, "task_index"),
+        (96, "opt_out"),
+        (100, "audit"),
+        (110, "recording"),
+        (112, "erased"),
+        (113, "tombstone"),
+    ];
+    for one in kept {
+        assert!(numbers.contains(&one), "{one:?} is in keys on disk");
+    }
+}

@@ -1,0 +1,10 @@
+//! IVR menus, flows and voice bots.
+
+pub(crate) mod attendant;
+mod bots;
+mod failover;
+mod lookups;
+pub(crate) mod menu;
+pub(crate) mod secure_dtmf;
+mod spoken_answers;
+mod tts;

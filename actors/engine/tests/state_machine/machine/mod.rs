@@ -1,0 +1,7 @@
+//! The log, determinism and panic isolation.
+
+mod dry_run;
+pub(crate) mod log;
+mod quarantine;
+mod random;
+pub(crate) mod simulated_day;

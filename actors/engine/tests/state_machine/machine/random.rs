@@ -1,0 +1,916 @@
+//! Random days of a contact centre. After every entry the state's own invariants hold (the harness
+//! checks them), and records and figures add up. A restart anywhere gives an equal state. Lost and repeated
+//! wake-ups leave no trace once the owners have looked again.
+//!
+//! A failing day is printed step by step and kept by proptest for the next run;
+//! `PROPTEST_CASES` makes the run longer.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use strowger_model::acd::agent::AgentActivity;
+use strowger_model::acd::membership::MembershipChange;
+use strowger_model::acd::monitoring::MonitorMode;
+use strowger_model::call::Cause;
+use strowger_model::call::join::OtherLeg;
+use strowger_model::call::reconcile::LegPhase;
+use strowger_model::command::{Action, Command, Dial, Observation, Reply, SiteApply};
+use strowger_model::ids::{AgentId, CallId, Extension, GroupName, HoursName, NodeId, QueueName};
+use strowger_model::ivr::flow::MenuAnswer;
+use strowger_model::pbx::business_hours::{HoursSpec, OpenTimes, Span};
+use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen};
+use strowger_model::pbx::parking::ParkSpec;
+use strowger_model::ports::Machine;
+use strowger_model::site::{
+    CallbackOrder, FailoverMode, FlowSpec, FlowStep, IvrTarget, MailboxOwner, MailboxSpec,
+    MenuSpec, NumberSpec, Prompt, RingGroupSpec, RingOrder, RoomSpec, Script, Site, Target,
+};
+use strowger_model::time::TimeMs;
+
+use crate::effort::cases;
+use crate::harness::{BEGIN, Phone, World, address, answered, ended, held, site};
+use crate::rows::Copy;
+use crate::statistics::sums::check;
+
+/// A random event. Its numbers pick among the calls, legs and agents that exist.
+#[derive(Clone, Debug)]
+enum Step {
+    Call {
+        at: u8,
+        from: u8,
+        to: u8,
+    },
+    /// A leg answers, whether it was ringing or not.
+    Answer {
+        call: u8,
+        leg: u8,
+    },
+    /// A leg ends with this status.
+    End {
+        call: u8,
+        leg: u8,
+        status: u16,
+    },
+    Hold {
+        call: u8,
+        leg: u8,
+        held: bool,
+    },
+    /// A party passes the other one on.
+    Refer {
+        call: u8,
+        leg: u8,
+        to: u8,
+    },
+    /// A party connects those it talks with in two calls.
+    Join {
+        party: u8,
+    },
+    /// A party takes the place of its leg at another phone.
+    Replace {
+        party: u8,
+    },
+    /// The caller has heard a tone or prompt to its end.
+    Confirm {
+        call: u8,
+    },
+    Hangup {
+        call: u8,
+    },
+    /// The caller takes a callback, or chooses in a menu.
+    Key {
+        call: u8,
+    },
+    /// A callback is cancelled.
+    Withdraw {
+        callback: u8,
+    },
+    Agent {
+        agent: u8,
+        what: u8,
+    },
+    Register {
+        extension: u8,
+        name: u8,
+        expires_s: u32,
+    },
+    Phone {
+        extension: u8,
+        name: u8,
+        does: Phone,
+    },
+    Node {
+        node: u8,
+        up: bool,
+    },
+    Drain {
+        node: u8,
+        on: bool,
+    },
+    /// An address turns out not to be one of a node's machine.
+    Bar {
+        node: u8,
+        at: u8,
+    },
+    Site {
+        wrap_ms: u64,
+        without: u8,
+        /// Calls of a dead node go to addresses of others.
+        leaves: bool,
+    },
+    /// Hours are opened or closed by hand, or follow the site.
+    Hours {
+        open: Option<bool>,
+        ms: u64,
+    },
+    Pass {
+        ms: u64,
+    },
+    /// A program dials for an extension.
+    Dial {
+        extension: u8,
+        to: u8,
+    },
+    /// A program calls a customer first, for this destination.
+    CustomerFirst {
+        to: u8,
+    },
+    Redirect {
+        call: u8,
+        to: u8,
+    },
+    /// Somebody is added to a talk: the party that is asked, or one who is called.
+    Add {
+        call: u8,
+        to: u8,
+    },
+    /// A supervisor listens to a talk, or takes part in another way.
+    Listen {
+        call: u8,
+        at: u8,
+        mode: u8,
+    },
+    /// An extension forwards its calls, or does not want to be disturbed.
+    Forward {
+        extension: u8,
+        when: u8,
+        to: u8,
+    },
+    /// Time passes, but only one tick is proposed, late.
+    LateTick {
+        ms: u64,
+    },
+    /// The owners look at the calls that were woken.
+    Owners,
+}
+
+const CALLERS: [&str; 6] = ["anonymous", "1001", "1002", "1005", "1006", "1007"];
+const DIALLED: [&str; 25] = [
+    "4008", "4008", "5000", "4009", "7000", "1001", "1003", "1005", "1006", "*11", "*12", "9",
+    "*8", "*81003", "701", "5001", "5002", "*97", "*161", "*162", "700", "7001", "7001", "*43",
+    "*280",
+];
+const AGENTS: [&str; 5] = ["amy", "bob", "cat", "dan", "eve"];
+const NAMES: [&str; 2] = ["desk", "mobile"];
+
+fn step() -> impl Strategy<Value = Step> {
+    let phone = prop_oneof![
+        3 => Just(Phone::Rings),
+        3 => Just(Phone::Answers),
+        1 => Just(Phone::Silent),
+        1 => Just(Phone::Crosses),
+        1 => prop_oneof![Just(486), Just(503), Just(603)].prop_map(Phone::Refuses),
+    ];
+    let status = prop_oneof![
+        Just(200u16),
+        Just(486),
+        Just(487),
+        Just(503),
+        Just(404),
+        Just(603)
+    ];
+    prop_oneof![
+        8 => (1..=6u8, 0..6u8, 0..25u8).prop_map(|(at, from, to)| Step::Call { at, from, to }),
+        5 => (any::<u8>(), any::<u8>()).prop_map(|(call, leg)| Step::Answer { call, leg }),
+        5 => (any::<u8>(), any::<u8>(), status)
+            .prop_map(|(call, leg, status)| Step::End { call, leg, status }),
+        1 => (any::<u8>(), any::<u8>(), any::<bool>())
+            .prop_map(|(call, leg, held)| Step::Hold { call, leg, held }),
+        3 => (any::<u8>(), any::<u8>(), 0..25u8)
+            .prop_map(|(call, leg, to)| Step::Refer { call, leg, to }),
+        4 => any::<u8>().prop_map(|party| Step::Join { party }),
+        1 => any::<u8>().prop_map(|party| Step::Replace { party }),
+        1 => any::<u8>().prop_map(|call| Step::Confirm { call }),
+        1 => any::<u8>().prop_map(|call| Step::Hangup { call }),
+        3 => any::<u8>().prop_map(|call| Step::Key { call }),
+        1 => any::<u8>().prop_map(|callback| Step::Withdraw { callback }),
+        7 => (0..5u8, prop_oneof![5 => 0..6u8, 2 => 6..16u8]).prop_map(|(agent, what)| Step::Agent { agent, what }),
+        3 => (1..=8u8, 0..2u8, prop_oneof![Just(0u32), Just(60), Just(600)])
+            .prop_map(|(extension, name, expires_s)| Step::Register { extension, name, expires_s }),
+        2 => (1..=8u8, 0..2u8, phone)
+            .prop_map(|(extension, name, does)| Step::Phone { extension, name, does }),
+        1 => (1..=3u8, any::<bool>()).prop_map(|(node, up)| Step::Node { node, up }),
+        1 => (1..=3u8, any::<bool>()).prop_map(|(node, on)| Step::Drain { node, on }),
+        1 => (1..=3u8, 1..=6u8).prop_map(|(node, at)| Step::Bar { node, at }),
+        1 => (prop_oneof![Just(0u64), Just(5_000)], 0..6u8, any::<bool>())
+            .prop_map(|(wrap_ms, without, leaves)| Step::Site { wrap_ms, without, leaves }),
+        1 => (any::<Option<bool>>(), 1..600_000u64)
+            .prop_map(|(open, ms)| Step::Hours { open, ms }),
+        2 => (1..=8u8, 0..12u8).prop_map(|(extension, to)| Step::Dial { extension, to }),
+        2 => (0..9u8).prop_map(|to| Step::CustomerFirst { to }),
+        3 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Redirect { call, to }),
+        2 => (any::<u8>(), 0..25u8).prop_map(|(call, to)| Step::Add { call, to }),
+        2 => (any::<u8>(), 5..=8u8, 0..4u8)
+            .prop_map(|(call, at, mode)| Step::Listen { call, at, mode }),
+        3 => (1..=8u8, 0..6u8, 0..12u8)
+            .prop_map(|(extension, when, to)| Step::Forward { extension, when, to }),
+        4 => (0..20_000u64).prop_map(|ms| Step::Pass { ms }),
+        1 => (0..2_000_000u64).prop_map(|ms| Step::Pass { ms }),
+        1 => (0..90_000u64).prop_map(|ms| Step::LateTick { ms }),
+        6 => Just(Step::Owners),
+    ]
+}
+
+/// A contact centre at work: phones registered, two agents signed in.
+fn centre() -> World {
+    let mut world = World::at_work(&["amy", "bob"]);
+    put_in_force(&mut world, busy_site());
+    crate::pbx::follow_me::set(&mut world, "1003", &["0882", "1004"], 0);
+    crate::pbx::follow_me::set(&mut world, "1002", &["0883"], 3_000);
+    world
+}
+
+/// A parking lot, night mode, and a moderated room that is recorded.
+fn add_office_features(site: &mut Site) {
+    let slot = ParkSpec {
+        lot: Some("700".into()),
+        announce_call: true,
+        ..ParkSpec::default()
+    };
+    site.parking.insert("702".into(), slot);
+    for hours in site.hours.values_mut() {
+        (hours.night.code, hours.night.extensions) =
+            ("*280".into(), ["1001".into(), "1005".into()].into());
+    }
+    let room = RoomSpec {
+        moderator_pin: Some("99".into()),
+        wait_for_moderator: true,
+        end_with_moderator: true,
+        record: Some(strowger_model::site::RecordRule::Always),
+        ..RoomSpec::default()
+    };
+    site.rooms.insert("7001".into(), room);
+}
+
+/// The usual site; sales rings agents first for callbacks, in hours that come and go.
+fn busy_site() -> Site {
+    let mut site = site();
+    crate::ivr::secure_dtmf::add_card(&mut site);
+    site.agents
+        .get_mut(&AgentId::from("bob"))
+        .expect("an agent")
+        .outside
+        .number = Some("0884".to_owned());
+    site.workplace.outcomes = ["order", "question"].map(str::to_owned).to_vec();
+    let spec = HoursSpec {
+        timezone: "UTC".to_string(),
+        week: std::array::from_fn(|_| vec![Span { from: 0, to: 5 }]),
+        holidays: std::collections::BTreeMap::new(),
+        ..HoursSpec::default()
+    };
+    site.hours.insert(HoursName::from("office"), spec);
+    let members = (1_003..=1_006).map(|n: u32| Extension::from(n.to_string()));
+    let group = RingGroupSpec {
+        members: members.collect(),
+        ring: RingOrder::InTurn,
+        outside: vec![(1, "0881".to_owned())],
+        confirm: true,
+        ring_ms: 5_000,
+        otherwise: Some(Target::Queue(QueueName::from("sales"))),
+        ..RingGroupSpec::default()
+    };
+    let name = GroupName::from("office");
+    site.ring_groups.insert(name.clone(), group);
+    let number = NumberSpec {
+        target: Target::Group(name),
+        public: true,
+        greeting: None,
+        hours: None,
+        record: None,
+        alerting: Default::default(),
+    };
+    site.numbers.insert("600".to_string(), number);
+    let sales = site.queues.get_mut(&QueueName::from("sales"));
+    let rule = sales.and_then(|spec| spec.treatment.callback.as_mut());
+    let rule = rule.expect("it calls back");
+    rule.first = CallbackOrder::Agent;
+    rule.hours = Some(HoursName::from("office"));
+    add_menus(&mut site);
+    let support = site.queues.get_mut(&QueueName::from("support"));
+    support.expect("the site has it").survey = Some("office".into());
+    for owner in [
+        MailboxOwner::Extension(Extension::from("1005")),
+        MailboxOwner::Queue(QueueName::from("sales")),
+    ] {
+        let spec = MailboxSpec::for_owner(owner);
+        site.mailboxes.all.insert(spec.owner.mailbox(), spec);
+    }
+    site.parking.insert("701".to_string(), ParkSpec::default());
+    site.rooms.insert("7000".to_string(), RoomSpec::default());
+    add_office_features(&mut site);
+    for extension in ["1003", "1005", "1006"] {
+        let spec = site.extensions.get_mut(&Extension::from(extension));
+        spec.expect("the site has it").pickup = Some("office".to_string());
+    }
+    site
+}
+
+/// A menu at 5000, a flow at 5001 that leads to it while the office is closed, and a mailbox at 5002.
+fn add_menus(site: &mut Site) {
+    let menu = Target::Script(Script::Menu("main".into()));
+    let flow = Target::Script(Script::Flow("office".into()));
+    let support = IvrTarget::To(Target::Queue(QueueName::from("support")));
+    let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("a key");
+    let main = MenuSpec {
+        keys: [(key, support.clone())].into(),
+        tries: 2,
+        otherwise: IvrTarget::To(Target::Group(GroupName::from("office"))),
+        ..MenuSpec::default()
+    };
+    site.menus.insert("main".into(), main);
+    let steps = vec![
+        FlowStep::Play(Prompt::default()),
+        FlowStep::During {
+            hours: HoursName::from("office"),
+            go: support,
+        },
+        FlowStep::Go(IvrTarget::To(menu.clone())),
+    ];
+    site.flows.insert("office".into(), FlowSpec::new(steps));
+    let mailbox = Target::Script(Script::Mailbox("sales".into()));
+    for (number, target) in [("5000", menu), ("5001", flow), ("5002", mailbox)] {
+        let spec = NumberSpec {
+            target,
+            public: true,
+            greeting: None,
+            hours: None,
+            record: None,
+            alerting: Default::default(),
+        };
+        site.numbers.insert(number.to_string(), spec);
+    }
+}
+
+/// The answer of a party to the prompt that it hears, or else what the caller of another call does.
+fn by_caller(world: &World, call: CallId, answer: MenuAnswer, other: Observation) -> Observation {
+    let row = world.row(call);
+    match (row.prompt(), row.prompted_leg()) {
+        (Some((prompt, _)), Some(leg)) => Observation::MenuAnswered {
+            leg,
+            prompt,
+            answer,
+        },
+        _ => other,
+    }
+}
+
+/// Applies a site whose hours are open five minutes of every ten on the first day.
+fn put_in_force(world: &mut World, site: Site) {
+    let base = world.state(|state| state.sites[&crate::harness::tenant()].version);
+    let begin = |n: u64| TimeMs(BEGIN + n * 600_000);
+    let open = (0..144).map(|n| (begin(n), begin(n).plus(300_000)));
+    world.propose(Command::SiteApply(SiteApply {
+        site: site.into(),
+        text: "text".to_string(),
+        base,
+        secrets: Vec::new(),
+        times: vec![OpenTimes {
+            name: HoursName::from("office"),
+            until: begin(144),
+            open: open.collect(),
+        }],
+    }));
+}
+
+fn pick<T: Clone>(all: &[T], n: u8) -> Option<T> {
+    all.get(usize::from(n) % all.len().max(1)).cloned()
+}
+
+fn live_call(world: &World, n: u8) -> Option<CallId> {
+    let all: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
+    pick(&all, n)
+}
+
+/// The live legs of each extension, over all calls.
+fn parties(world: &World) -> BTreeMap<String, Vec<OtherLeg>> {
+    let mut parties: BTreeMap<String, Vec<OtherLeg>> = BTreeMap::new();
+    world.state(|state| {
+        for call in state.calls.values() {
+            for leg in call.legs.iter().filter(|leg| leg.is_live()) {
+                if let Some(extension) = state.party_at(call, leg).extension {
+                    let (call, leg) = (call.id, leg.id);
+                    let legs = parties.entry(extension.to_string()).or_default();
+                    legs.push(OtherLeg { call, leg });
+                }
+            }
+        }
+    });
+    parties
+}
+
+fn incarnation(world: &World, node: u8) -> Option<(u64, bool)> {
+    let node = NodeId(u64::from(node));
+    world.state(|state| state.nodes.get(&node).map(|row| (row.incarnation, row.up)))
+}
+
+/// Carries out one step. Steps that make no sense now are left out.
+fn play(world: &mut World, step: &Step) {
+    match *step {
+        Step::Call { at, from, to } => {
+            let from = CALLERS[usize::from(from)];
+            world.invite_at(at, from, DIALLED[usize::from(to)]);
+        }
+        Step::Answer { call, leg } => report(world, call, leg, LegPhase::Proposed, answered),
+        Step::End { call, leg, status } => {
+            let cause = Cause::from_status(status);
+            report(world, call, leg, LegPhase::Gone, |leg| ended(leg, cause));
+        }
+        Step::Hold {
+            call,
+            leg,
+            held: on,
+        } => {
+            report(world, call, leg, LegPhase::Up, |leg| held(leg, on));
+        }
+        Step::Refer { call, leg, to } => {
+            // One call enters a queue once in a moment.
+            world.advance(1);
+            let request = u32::try_from(world.index).unwrap_or(u32::MAX);
+            if let Some(call) = live_call(world, call).filter(|_| request.is_multiple_of(3)) {
+                // With the keys of the phone.
+                return match to % 4 {
+                    0 => crate::ivr::secure_dtmf::asks(world, call, leg),
+                    _ => crate::pbx::consult::asks(world, call, leg, DIALLED[usize::from(to)]),
+                };
+            }
+            report(world, call, leg, LegPhase::Up, |leg| {
+                Observation::Referred {
+                    leg,
+                    request,
+                    to: DIALLED[usize::from(to)].to_string(),
+                    joins: None,
+                }
+            });
+        }
+        Step::Join { party } => {
+            let pairs = parties(world).into_iter().flat_map(|(of, legs)| {
+                let others = legs.clone();
+                let pairs = legs
+                    .into_iter()
+                    .flat_map(move |one| others.clone().into_iter().map(move |other| (one, other)));
+                pairs.map(move |pair| (of.clone(), pair))
+            });
+            let pairs: Vec<_> = pairs
+                .filter(|(_, (one, two))| one.call != two.call)
+                .collect();
+            let Some((_, (own, other))) = pick(&pairs, party) else {
+                return;
+            };
+            world.advance(1);
+            let request = u32::try_from(world.index).unwrap_or(u32::MAX);
+            world.observe(
+                own.call,
+                vec![Observation::Referred {
+                    leg: own.leg,
+                    request,
+                    to: String::new(),
+                    joins: Some(other),
+                }],
+            );
+        }
+        Step::Replace { party } => {
+            let legs = parties(world).into_iter();
+            let legs =
+                legs.flat_map(|(of, legs)| legs.into_iter().map(move |leg| (of.clone(), leg)));
+            let legs: Vec<_> = legs.collect();
+            if let Some((of, leg)) = pick(&legs, party) {
+                world.invite(2, &of, "1003", Some(leg));
+            }
+        }
+        Step::Confirm { call } => {
+            if let Some(call) = live_call(world, call) {
+                let leg = world.row(call).legs[0].id;
+                let told = Observation::Confirmed { leg };
+                let told = by_caller(world, call, MenuAnswer::Silence, told);
+                world.observe(call, vec![told]);
+            }
+        }
+        Step::Key { call } => {
+            if let Some(call) = live_call(world, call) {
+                let legs = world.row(call).legs;
+                let leg = legs
+                    .iter()
+                    .find(|leg| leg.is_confirming())
+                    .unwrap_or(&legs[0])
+                    .id;
+                let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("a key");
+                let pressed = Observation::KeyPressed { leg, key };
+                let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
+                let digits = format!("*{}", 1 + world.index % 5);
+                let control = world
+                    .row(call)
+                    .moderation()
+                    .map(|_| Observation::Dialled { leg, digits });
+                world.observe(
+                    call,
+                    vec![
+                        pressed,
+                        control.unwrap_or(Observation::ModeratorPinTyped { leg }),
+                    ],
+                );
+            }
+        }
+        Step::Withdraw { callback } => {
+            let all: Vec<CallId> = world.state(|state| state.callbacks.keys().copied().collect());
+            if let Some(callback) = pick(&all, callback) {
+                world.act(Action::Withdraw { callback });
+            }
+        }
+        Step::Hangup { call } => {
+            if let Some(call) = live_call(world, call) {
+                world.act(Action::Hangup { call });
+            }
+        }
+        Step::Agent { agent, what } => {
+            world.act(agent_action(AGENTS[usize::from(agent)], what));
+        }
+        Step::Register {
+            extension,
+            name,
+            expires_s,
+        } => {
+            let extension = (1_000 + u32::from(extension)).to_string();
+            world.register(&extension, NAMES[usize::from(name)], expires_s);
+        }
+        Step::Phone {
+            extension,
+            name,
+            does,
+        } => {
+            let uri = format!(
+                "sip:{}@{}",
+                1_000 + u32::from(extension),
+                NAMES[usize::from(name)]
+            );
+            world.phones.insert(uri, does);
+        }
+        Step::Node { node, up } => node_turns(world, node, up),
+        Step::Drain { node, on } => {
+            let node = NodeId(u64::from(node));
+            world.act(Action::Drain { node, on });
+        }
+        Step::Dial { extension, to } => {
+            let reply = world.propose(Command::Dial {
+                id: String::new(),
+                tenant: crate::harness::tenant(),
+                wish: Dial {
+                    extension: Extension::from((1_000 + u32::from(extension)).to_string()),
+                    to: DIALLED[usize::from(to)].to_string(),
+                    called: None,
+                    auto_answer: false,
+                    plays: None,
+                    says: None,
+                    data: Default::default(),
+                    options: Default::default(),
+                },
+            });
+            if let Reply::Call { call, .. } = reply {
+                world.arrived.push(call);
+            }
+        }
+        Step::CustomerFirst { to } => {
+            let before = world.cdrs().len();
+            let wish = crate::call::call_control::customer_first(DIALLED[usize::from(to)]);
+            let reply = world.propose(Command::Dial {
+                id: String::new(),
+                tenant: crate::harness::tenant(),
+                wish,
+            });
+            if let Reply::Call { call, .. } = reply {
+                world.arrived.push(call);
+            } else {
+                let cdrs = world.cdrs();
+                world.refused += cdrs[before..]
+                    .iter()
+                    .filter(|cdr| cdr.legs.is_empty() && cdr.callback.is_none())
+                    .count();
+            }
+        }
+        Step::Redirect { call, to } => {
+            if let Some(call) = live_call(world, call) {
+                let to = DIALLED[usize::from(to)].to_string();
+                world.act(Action::Redirect { call, to });
+            }
+        }
+        Step::Add { call, to } => {
+            if let Some(call) = live_call(world, call) {
+                let to = DIALLED[usize::from(to)].to_string();
+                world.act(Action::Join {
+                    call,
+                    to: Some(to).filter(|to| !to.starts_with('*')),
+                    by: None,
+                });
+            }
+        }
+        Step::Listen { call, at, mode } => {
+            if let Some(call) = live_call(world, call) {
+                let at = Extension::from((1_000 + u32::from(at)).to_string());
+                let mode = MonitorMode::ALL[usize::from(mode)];
+                world.act(Action::Listen {
+                    call,
+                    at,
+                    mode,
+                    whisper_to: None,
+                });
+            }
+        }
+        Step::Forward {
+            extension,
+            when,
+            to,
+        } => {
+            let extension = Extension::from((1_000 + u32::from(extension)).to_string());
+            let to = Some(DIALLED[usize::from(to)].to_string());
+            world.act(match ForwardWhen::ALL.get(usize::from(when)).copied() {
+                None => Action::DoNotDisturb {
+                    extension,
+                    on: when == 4,
+                },
+                Some(when) => Action::Forward {
+                    extension,
+                    wish: ForwardRequest {
+                        anew: false,
+                        changes: vec![ForwardChange { when, to }],
+                        no_answer_ms: None,
+                    },
+                },
+            });
+        }
+        Step::Bar { node, at } => world.bar(address(at), &[u64::from(node)]),
+        Step::Site {
+            wrap_ms,
+            without,
+            leaves,
+        } => {
+            let mut next = busy_site();
+            if leaves {
+                next.takeover = FailoverMode::Reinvite;
+            }
+            next.queues
+                .values_mut()
+                .for_each(|queue| queue.wrap_ms = wrap_ms);
+            if let Some(name) = AGENTS.get(usize::from(without)) {
+                next.agents.remove(&AgentId::from(*name));
+            }
+            put_in_force(world, next);
+        }
+        Step::Hours { open, ms } => {
+            let until = TimeMs(world.now + ms);
+            world.act(Action::Override {
+                hours: HoursName::from("office"),
+                open,
+                until,
+            });
+        }
+        Step::Pass { ms } => world.advance(ms),
+        Step::LateTick { ms } => {
+            world.now += ms;
+            world.propose(Command::Tick);
+        }
+        Step::Owners => world.run(),
+    }
+}
+
+fn report(
+    world: &mut World,
+    call: u8,
+    leg: u8,
+    phase: LegPhase,
+    told: impl Fn(strowger_model::ids::LegId) -> strowger_model::command::Observation,
+) {
+    let Some(call) = live_call(world, call) else {
+        return;
+    };
+    let legs: Vec<_> = world.row(call).legs.iter().map(|leg| leg.id).collect();
+    if let Some(leg) = pick(&legs, leg) {
+        world.set_phase(call, leg, phase);
+        world.observe(call, vec![told(leg)]);
+    }
+}
+
+fn agent_action(name: &str, what: u8) -> Action {
+    let agent = AgentId::from(name);
+    let elsewhere = |extension: &str| Action::SignIn {
+        agent: agent.clone(),
+        extension: Some(extension.into()),
+    };
+    match what {
+        0 | 1 => Action::SignIn {
+            agent,
+            extension: None,
+        },
+        2 => Action::SignOut { agent },
+        3 => Action::Pause {
+            agent,
+            reason: "lunch".to_string(),
+        },
+        4 => Action::Ready { agent },
+        5 => elsewhere("1005"),
+        _ => {
+            let queue = QueueName::from(["support", "sales"][usize::from(what % 2)]);
+            let change = match what / 2 {
+                3 => MembershipChange::Join(queue, Box::default()),
+                4 => MembershipChange::Leave(queue),
+                5 => MembershipChange::Pause(Some(queue), "lunch".into()),
+                6 => MembershipChange::Unpause(Some(queue)),
+                _ => MembershipChange::Penalty(Some(queue), 1),
+            };
+            Action::Membership(agent, change)
+        }
+    }
+}
+
+/// A node comes or goes. The last one stays up, since no node would be left to report anything.
+fn node_turns(world: &mut World, node: u8, up: bool) {
+    let others = (1..=3).filter(|other| *other != node);
+    let others_up = others
+        .filter_map(|other| incarnation(world, other))
+        .any(|(_, up)| up);
+    let Some((life, is_up)) = incarnation(world, node) else {
+        return;
+    };
+    if up {
+        world.node_up(u64::from(node), if is_up { life } else { life + 1 });
+    } else if others_up {
+        world.node_down(u64::from(node), life);
+    }
+}
+
+/// Ends all calls that are left and gives the owners time.
+fn close_down(world: &mut World) {
+    world.reconcile();
+    // While agents are at work callbacks go on dialling.
+    for agent in AGENTS {
+        world.act(Action::SignOut {
+            agent: AgentId::from(agent),
+        });
+    }
+    let left: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
+    for call in left {
+        world.act(Action::Hangup { call });
+    }
+    world.reconcile();
+    world.advance(60_000);
+}
+
+/// The passages in which two texts differ first. The whole texts would fill pages.
+fn difference(one: &str, other: &str) -> Option<[String; 2]> {
+    (one != other).then(|| {
+        let pairs = one.chars().zip(other.chars());
+        let equal = pairs.take_while(|(one, other)| one == other).count();
+        let from = equal.saturating_sub(200);
+        [one, other].map(|text| text.chars().skip(from).take(400).collect())
+    })
+}
+
+#[test]
+fn a_queue_pickup_at_a_plain_extension_keeps_the_invariants() {
+    let mut world = centre();
+    let call = |at, from, to| Step::Call { at, from, to };
+    for one in [
+        Step::Agent { agent: 2, what: 0 },
+        Step::Agent { agent: 0, what: 7 },
+        call(5, 1, 21),
+        call(6, 5, 3),
+        call(4, 1, 10),
+        Step::Pass { ms: 19_997 },
+        Step::CustomerFirst { to: 0 },
+        Step::Pass { ms: 17_229 },
+        Step::Pass { ms: 18_966 },
+        Step::Pass { ms: 8_424 },
+        call(6, 3, 12),
+        Step::Owners,
+    ] {
+        world.now += 1;
+        play(&mut world, &one);
+        check(&world);
+    }
+    close_down(&mut world);
+    check(&world);
+    let mut cdrs = world.cdrs();
+    cdrs.retain(|cdr| cdr.queue.is_some() && cdr.answered_at.is_some());
+    assert!(
+        matches!(&cdrs[..], [cdr] if cdr.agent.is_none()),
+        "{cdrs:#?}"
+    );
+}
+
+proptest! {
+    #![proptest_config(cases(30))]
+
+    #[test]
+    fn every_day_keeps_the_invariants(steps in prop::collection::vec(step(), 1..80)) {
+        let mut world = centre();
+        for one in &steps {
+            // The check tells two stays of a call in a queue apart by the time at which they began.
+            world.now += 1;
+            play(&mut world, one);
+            check(&world);
+        }
+        close_down(&mut world);
+        check(&world);
+        prop_assert!(world.state(|state| state.calls.is_empty()));
+        let busy = world.state(|state| {
+            let agents = state.agents.values();
+            agents.filter(|agent| !matches!(agent.activity, AgentActivity::Idle)).count()
+        });
+        prop_assert_eq!(busy, 0, "agents are free when all calls are over");
+    }
+
+    #[test]
+    fn a_restart_at_any_time_gives_an_equal_state(
+        steps in prop::collection::vec(step(), 1..60),
+    ) {
+        let mut world = centre();
+        for one in &steps {
+            play(&mut world, one);
+            let restarted = Copy::restored(&world.copy.rows);
+            prop_assert_eq!(difference(&restarted.words(), &world.copy.words()), None);
+        }
+        let mut other = Copy::new();
+        for (meta, batch) in &world.log {
+            other.apply(*meta, batch);
+        }
+        prop_assert_eq!(other.machine.state_hash(), world.copy.machine.state_hash());
+        prop_assert!(other.rows == world.copy.rows);
+    }
+
+    #[test]
+    fn wake_ups_lost_or_repeated_leave_no_trace(
+        steps in prop::collection::vec(step(), 1..60),
+        faults in prop::collection::vec(0..3u8, 60),
+    ) {
+        let plain = day(&steps, &[]);
+        let faulty = day(&steps, &faults);
+        prop_assert_eq!(plain, faulty);
+    }
+}
+
+/// Plays a day in which the owners come to rest after each step, wake-ups being kept
+/// (0), lost (1) or repeated (2), and says how it ended.
+fn day(steps: &[Step], faults: &[u8]) -> String {
+    let mut world = centre();
+    for (n, one) in steps.iter().enumerate() {
+        play(&mut world, one);
+        match faults.get(n) {
+            Some(1) => drop(world.copy.wakes.take()),
+            Some(2) => {
+                let all: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
+                for call in all {
+                    world.step(call);
+                    world.step(call);
+                }
+            }
+            _ => world.run(),
+        }
+        world.reconcile();
+    }
+    let cdrs = world.cdrs().into_iter();
+    let records: Vec<_> = cdrs
+        .map(|cdr| {
+            (
+                cdr.from,
+                cdr.to,
+                cdr.disposition,
+                cdr.cause,
+                cdr.agent,
+                cdr.legs.len(),
+            )
+        })
+        .collect();
+    world.state(|state| {
+        let figures: Vec<_> = state.figures.values().collect();
+        let calls: Vec<_> = state
+            .calls
+            .values()
+            .map(|call| {
+                (
+                    call.state().as_str(),
+                    call.visit.as_ref().map(|v| v.offers.clone()),
+                )
+            })
+            .collect();
+        let agents: Vec<_> = state.agents.values().map(|agent| agent.shown).collect();
+        format!("{records:#?} {figures:#?} {calls:#?} {agents:#?}")
+    })
+}

@@ -1,0 +1,31 @@
+//! Tests of the whole state machine: every path of calls, queues, agents, registrations and nodes,
+//! through the encoded form of commands, with the invariants checked after each entry.
+
+mod acd;
+mod breaker;
+mod call;
+mod clients;
+mod cluster;
+mod conversation;
+mod crm;
+mod demo;
+mod desktop;
+mod effort;
+mod emergency;
+mod encoding;
+mod ivr;
+mod machine;
+mod operations;
+mod outbound;
+mod pbx;
+mod quality;
+mod recording;
+mod security;
+mod statistics;
+mod targets;
+mod training;
+mod transcript;
+mod trunk;
+mod voicemail;
+
+use strowger_kit::{rows, site, world as harness};

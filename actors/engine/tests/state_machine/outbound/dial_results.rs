@@ -1,0 +1,425 @@
+//! Dial results and their retry rules, the machine mark, alternate numbers and the weekly cap.
+
+use strowger_model::breaker::dial::CarrierResponse;
+use strowger_model::call::Cause;
+use strowger_model::command::{
+    Action, Command, CrmChange, LeadBatch, NewLead, NewOptOut, Observation, Reply, SiteApply,
+    TaskChange, TaskReply,
+};
+use strowger_model::ids::{CallId, TaskId};
+use strowger_model::limits::{DAY_MS, IDENTICAL_RESULTS, LEADS_PER_STEP};
+use strowger_model::number::E164;
+use strowger_model::outbound::compliance::read_compliance;
+use strowger_model::outbound::dial_result::{DialResult, MACHINE_OUTCOME};
+use strowger_model::outbound::task::{Attempt, NewTask, TaskState, read_opt_out};
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::site::{DiallingMode, Retry, Site};
+use strowger_model::time::TimeMs;
+
+use crate::crm::customers::{crm, profile, put};
+use crate::crm::erasure;
+use crate::harness::{World, ended, tenant};
+use crate::outbound::tasks::{
+    add, begun, change, check_counts, choose, customer, office, picks_up, talked, task, wish,
+    world_with,
+};
+
+const NUMBERS: [&str; 3] = ["+861062345670", "+861062345671", "+861062345672"];
+const MINUTE: u64 = 60_000;
+
+fn number(text: &str) -> E164 {
+    text.parse().expect("a number")
+}
+
+fn add_lead(world: &mut World, campaign: &str, numbers: &[&str]) -> TaskId {
+    let mut new = NewLead::from(wish(numbers[0]));
+    new.lead.alternates = numbers[1..].iter().copied().map(number).collect();
+    match change(
+        world,
+        TaskChange::Import(LeadBatch::new(campaign.into(), "all", vec![new])),
+    ) {
+        Reply::Task(TaskReply::Imported(done)) => done.task.expect("a lead"),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The next callee's phone rings.
+fn ring(world: &mut World) -> CallId {
+    let call = begun(world, "amy");
+    picks_up(world, call, "1001");
+    let leg = customer(world, call);
+    world.observe(
+        call,
+        vec![Observation::Carrier {
+            leg,
+            response: CarrierResponse::Ringing,
+        }],
+    );
+    call
+}
+
+/// The next call fails. Returns the number that went to the carrier.
+fn fail(world: &mut World, cause: Cause) -> String {
+    let call = ring(world);
+    world.ends(call, customer(world, call), cause);
+    world.cdr(call).to
+}
+
+fn is_nobody_due(world: &mut World) -> bool {
+    let next = TaskChange::Next {
+        agent: "amy".into(),
+        campaign: None,
+        is_paced: false,
+    };
+    matches!(change(world, next), Reply::Refused(_))
+}
+
+#[test]
+fn each_result_has_its_retry_rule() {
+    for (cause, result, minutes) in [
+        (Cause::BUSY, DialResult::Busy, Some(15)),
+        (Cause::NO_ANSWER, DialResult::NoAnswer, Some(60)),
+        (Cause::from_status(603), DialResult::Rejected, None),
+        (Cause::UNKNOWN_NUMBER, DialResult::InvalidNumber, None),
+        (Cause::from_status(410), DialResult::InvalidNumber, None),
+        (
+            Cause {
+                status: 503,
+                q850: 1,
+            },
+            DialResult::InvalidNumber,
+            None,
+        ),
+        (Cause::NOT_HERE, DialResult::Failed, Some(5)),
+    ] {
+        let mut world = world_with(|_, spec| {
+            spec.has_default_delays = true;
+            spec.redial = [
+                (DialResult::Rejected, Retry::Done),
+                (DialResult::Failed, Retry::Again(5 * MINUTE)),
+            ]
+            .into();
+        });
+        let id = add(&mut world, NUMBERS[0]);
+        fail(&mut world, cause);
+        let task = task(&world, id);
+        let delay = task
+            .state
+            .is_open()
+            .then(|| (task.due.0 - world.now) / MINUTE);
+        assert_eq!(
+            (task.dial_result(), delay),
+            (Some(result), minutes),
+            "{cause:?}"
+        );
+        let stored_earlier = Attempt {
+            result: None,
+            ..task.attempts[0].clone()
+        };
+        assert_eq!(
+            stored_earlier.resolve_result(&world.copy.rows),
+            Some(result)
+        );
+    }
+}
+
+#[test]
+fn a_reserved_call_rings_out_or_is_cancelled() {
+    let mut world = world_with(|_, spec| spec.dialer.ring_ms = 15_000);
+    let ids = NUMBERS.map(|number| add(&mut world, number));
+    let call = ring(&mut world);
+    world.advance(14_999);
+    assert!(world.is_live(call));
+    world.advance(1);
+    let call = ring(&mut world);
+    world.leaves(call);
+    ring(&mut world);
+    change(
+        &mut world,
+        TaskChange::OptOut(vec![NewOptOut {
+            number: number(NUMBERS[2]),
+            why: String::new(),
+            call: None,
+        }]),
+    );
+    assert_eq!(
+        ids.map(|id| task(&world, id).dial_result()),
+        [
+            DialResult::NoAnswer,
+            DialResult::Cancelled,
+            DialResult::Cancelled
+        ]
+        .map(Some)
+    );
+}
+
+#[test]
+fn ringing_out_on_a_silent_trunk_spends_no_attempt() {
+    let mut world = world_with(|_, _| {});
+    let id = add(&mut world, NUMBERS[0]);
+    let call = begun(&mut world, "amy");
+    picks_up(&mut world, call, "1001");
+    let leg = customer(&world, call);
+    world.now += 25_000;
+    world.propose(Command::Tick);
+    world.observe(call, vec![ended(leg, Cause::SILENCE)]);
+    world.run();
+    let task = task(&world, id);
+    assert_eq!((task.state, task.tries), (TaskState::Due, 0));
+}
+
+#[test]
+fn a_machine_mark_corrects_the_counts_both_ways() {
+    let mut world = world_with(|_, spec| {
+        spec.pace = DiallingMode::Predictive;
+        spec.dialer.abandon_max_percent = 50;
+    });
+    let (id, key) = (add(&mut world, NUMBERS[0]), (tenant(), "check".into()));
+    let call = talked(&mut world);
+    assert_eq!(world.state(|state| state.surplus_allowance(&key)), 0);
+    for (outcome, people, state) in [
+        (MACHINE_OUTCOME, 0, TaskState::Again),
+        (MACHINE_OUTCOME, 0, TaskState::Again),
+        ("order", 1, TaskState::Done),
+    ] {
+        choose(&mut world, call, outcome);
+        let day = read_compliance(&world.copy.rows, &key)[0];
+        let period = world.state(|state| state.campaigns[&key].dialer.answered);
+        assert_eq!(
+            [
+                day.answered,
+                1 - day.machines,
+                period,
+                check_counts(&world).reached
+            ],
+            [people; 4]
+        );
+        assert_eq!(task(&world, id).state, state);
+    }
+    world.advance(MINUTE);
+    assert_eq!(world.state(|state| state.surplus_allowance(&key)), 1);
+}
+
+#[test]
+fn only_a_campaign_call_can_be_marked() {
+    let mut world = world_with(|site, _| site.workplace.outcomes.clear());
+    let id = add(&mut world, NUMBERS[0]);
+    let call = ring(&mut world);
+    world.answers(call, customer(&world, call));
+    choose(&mut world, call, MACHINE_OUTCOME);
+    world.leaves(call);
+    let task = task(&world, id);
+    assert_eq!(
+        (task.dial_result(), task.is_reached, task.tries),
+        (Some(DialResult::Machine), false, 1)
+    );
+    let call = world.call("anonymous", "4008");
+    let reply = world.act(Action::Outcome {
+        call,
+        agent: None,
+        outcome: MACHINE_OUTCOME.to_owned(),
+        note: None,
+    });
+    assert!(matches!(reply, Reply::Refused(_)), "{reply:?}");
+}
+
+#[test]
+fn retries_rotate_over_valid_numbers_and_never_covers_all() {
+    let mut world = world_with(|_, spec| {
+        (spec.attempts, spec.calls_per_customer, spec.pause_ms) = (9, 9, MINUTE)
+    });
+    add_lead(&mut world, "check", &NUMBERS);
+    assert!(fail(&mut world, Cause::UNKNOWN_NUMBER).ends_with('0'));
+    for digit in ['1', '2', '1'] {
+        assert!(fail(&mut world, Cause::BUSY).ends_with(digit));
+        assert!(is_nobody_due(&mut world));
+        world.advance(MINUTE);
+    }
+    let call = talked(&mut world);
+    choose(&mut world, call, "no interest");
+    for text in NUMBERS {
+        assert!(
+            read_opt_out(&world.copy.rows, &tenant(), number(text)).is_some(),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn an_alternate_number_has_its_own_calling_hours() {
+    let mut world = world_with(|site, spec| {
+        site.hours.insert("closed".into(), Default::default());
+        spec.abroad.insert(NUMBERS[1].to_owned(), "closed".into());
+    });
+    let id = add_lead(&mut world, "check", &NUMBERS[..2]);
+    fail(&mut world, Cause::UNKNOWN_NUMBER);
+    assert!(is_nobody_due(&mut world));
+    assert_eq!(task(&world, id).state, TaskState::Again);
+}
+
+#[test]
+fn an_outage_of_404s_leaves_no_number_invalid() {
+    let mut world = world_with(|_, _| {});
+    let mut ids = Vec::new();
+    for n in 0..IDENTICAL_RESULTS / 2 {
+        let [first, second] = [1, 2].map(|phone| format!("+86106234{phone}{n:03}"));
+        ids.push(add_lead(&mut world, "check", &[&first, &second]));
+        fail(&mut world, Cause::UNKNOWN_NUMBER);
+        fail(&mut world, Cause::UNKNOWN_NUMBER);
+    }
+    for id in ids {
+        let task = task(&world, id);
+        let results: Vec<_> = task
+            .attempts
+            .iter()
+            .filter_map(Attempt::dial_result)
+            .collect();
+        assert_eq!(
+            (task.state, task.tries, results),
+            (TaskState::Again, 0, vec![DialResult::Failed; 2])
+        );
+    }
+    check_counts(&world);
+}
+
+#[test]
+fn the_weekly_cap_outlives_tasks_and_spans_campaigns_and_numbers() {
+    let mut world = world_with(|site, spec| {
+        (spec.pause_ms, spec.calls_per_customer) = (MINUTE, 9);
+        site.records.attempts_per_week = Some(2);
+        site.records.campaigns.insert("other".into(), spec.clone());
+    });
+    put(&mut world, profile("lee", &[NUMBERS[2]]));
+    change(
+        &mut world,
+        TaskChange::Add(NewTask {
+            customer: Some("lee".into()),
+            ..wish(NUMBERS[2])
+        }),
+    );
+    // The agent declines, so this call is no attempt.
+    let call = begun(&mut world, "amy");
+    world.ends(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
+    let frees_at = world.now + 7 * DAY_MS;
+    fail(&mut world, Cause::BUSY);
+    while crm(
+        &mut world,
+        CrmChange::Delete {
+            customer: "lee".into(),
+        },
+    ) == Reply::More
+    {}
+    world.advance(MINUTE);
+    let id = add_lead(&mut world, "other", &NUMBERS);
+    fail(&mut world, Cause::BUSY);
+    world.advance(MINUTE);
+    assert!(is_nobody_due(&mut world));
+    assert_eq!(task(&world, id).due.0, frees_at);
+    world.now = frees_at;
+    world.propose(Command::Tick);
+    world.register("1001", "desk", 3_600);
+    assert!(fail(&mut world, Cause::BUSY).ends_with('1'));
+}
+
+#[test]
+fn an_erasure_removes_only_its_person_from_the_attempt_log() {
+    let mut world = world_with(|_, _| {});
+    for number in NUMBERS {
+        add(&mut world, number);
+        fail(&mut world, Cause::BUSY);
+    }
+    let id = erasure::begun(erasure::begins(&mut world, None, Some(NUMBERS[0])));
+    erasure::goes_on(&mut world, id);
+    assert_eq!(
+        world.copy.rows.scan(Table::AttemptLog, &[], None, 9).len(),
+        2
+    );
+}
+
+#[test]
+fn a_dnc_outcome_needs_no_retry_rule() {
+    for (outcome, is_listed) in [
+        ("do not call", true),
+        ("Don't call again", true),
+        ("later/D.N.C.", true),
+        ("OPT_OUT/angry", true),
+        ("do not call before 5", false),
+        ("not on the DNC list", false),
+        ("email opt-out", false),
+        ("blacklist", false),
+    ] {
+        let mut world = world_with(|site, spec| {
+            site.workplace.outcomes.push(outcome.to_owned());
+            spec.retry.insert("blacklist".to_owned(), Retry::Done);
+        });
+        let id = add(&mut world, NUMBERS[0]);
+        let call = talked(&mut world);
+        choose(&mut world, call, outcome);
+        let entry = read_opt_out(&world.copy.rows, &tenant(), number(NUMBERS[0]));
+        assert_eq!(
+            [entry.is_some(), task(&world, id).state == TaskState::Never],
+            [is_listed; 2],
+            "{outcome}"
+        );
+    }
+}
+
+#[test]
+fn a_reserved_call_presents_the_queues_number_instead_of_an_extension() {
+    for (caller_id, expected) in [(None, "4008"), (Some("4009"), "4009")] {
+        let mut world = world_with(|site, spec| {
+            site.numbers.retain(|number, _| number == "4008");
+            spec.caller_id = caller_id.map(str::to_owned);
+        });
+        add(&mut world, NUMBERS[0]);
+        let call = ring(&mut world);
+        let row = world.row(call);
+        let role = &row.leg(customer(&world, call)).expect("ringing").role;
+        assert_eq!(
+            world.state(|state| state.presented_caller_id(&row, role).number),
+            expected
+        );
+    }
+}
+
+#[test]
+fn relaxing_a_cap_releases_only_its_leads() {
+    // The tenant's weekly cap, the campaign's, and the daily one.
+    for caps in [(Some(1), None, 9), (None, Some(1), 9), (None, None, 1)] {
+        let mut world = world_with(|site, spec| {
+            (
+                site.records.attempts_per_week,
+                spec.attempts_per_week,
+                spec.calls_per_customer,
+            ) = caps;
+            spec.pause_ms = MINUTE;
+        });
+        add_lead(&mut world, "check", &NUMBERS[..1]);
+        fail(&mut world, Cause::BUSY);
+        // These fill the first step.
+        for n in 0..LEADS_PER_STEP {
+            let scheduled = NewTask {
+                due: Some(TimeMs(world.now + DAY_MS)),
+                ..wish(&format!("+86106235{n:04}"))
+            };
+            change(&mut world, TaskChange::Add(scheduled));
+        }
+        world.advance(MINUTE);
+        assert!(is_nobody_due(&mut world));
+        let mut site = world.state(|state| Site::clone(state.site(&tenant()).expect("applied")));
+        site.records.attempts_per_week = None;
+        for spec in site.records.campaigns.values_mut() {
+            (spec.attempts_per_week, spec.calls_per_customer) = (Some(2), 9);
+        }
+        world.propose(Command::SiteApply(SiteApply {
+            site: site.into(),
+            text: String::new(),
+            base: 2,
+            secrets: Vec::new(),
+            times: vec![office()],
+        }));
+        world.advance(1_000);
+        assert!(fail(&mut world, Cause::BUSY).ends_with("5670"));
+        assert!(is_nobody_due(&mut world));
+    }
+}

@@ -1,0 +1,70 @@
+//! The end of talks for campaigns: each has its outcome, and a refusal counts, whatever happens meanwhile.
+
+use strowger_model::acd::agent::AgentState;
+use strowger_model::call::Cause;
+use strowger_model::command::{Action, Command};
+use strowger_model::desktop::notes::NONE_GIVEN;
+use strowger_model::ids::AgentId;
+use strowger_model::limits::DAY_MS;
+use strowger_model::outbound::task::read_opt_out;
+
+use crate::crm::customers::LEE;
+use crate::harness::{ended, tenant};
+use crate::outbound::tasks::{
+    add, begun, check_counts, choose, customer, picks_up, talked, task, world_with,
+};
+
+#[test]
+fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
+    for signs_out in [false, true] {
+        let mut world = world_with(|_, _| {});
+        let id = add(&mut world, LEE);
+        let call = begun(&mut world, "amy");
+        picks_up(&mut world, call, "1001");
+        let leg = customer(&world, call);
+        world.answers(call, leg);
+        world.advance(60_000);
+        if signs_out {
+            let agent = AgentId::from("amy");
+            world.act(Action::SignOut { agent });
+        }
+        // The node that has told this never tells the end of the agent's leg.
+        let owner = world.row(call).owner.0;
+        world.observe(call, vec![ended(leg, Cause::NORMAL)]);
+        assert!(world.is_live(call));
+        world.node_down(owner, 1);
+        world.reconcile();
+        assert!(!world.is_live(call));
+        let outcome = if signs_out {
+            assert_eq!(world.agent("amy"), AgentState::SignedOut);
+            NONE_GIVEN
+        } else {
+            assert_eq!(world.agent("amy"), AgentState::WrapUp);
+            choose(&mut world, call, "order");
+            "order"
+        };
+        assert_eq!(world.cdr(call).summary.outcome(), Some(outcome));
+        let attempt = task(&world, id).attempts.pop().expect("there was one");
+        assert_eq!(attempt.outcome.as_deref(), Some(outcome));
+        check_counts(&world);
+    }
+}
+
+#[test]
+fn refusal_counts_though_somebody_calls_again_already() {
+    let mut world = world_with(|_, _| {});
+    let id = add(&mut world, LEE);
+    let first = talked(&mut world);
+    choose(&mut world, first, "later");
+    world.now += 2 * DAY_MS + 1_000;
+    world.propose(Command::Tick);
+    world.register("1002", "desk", 3_600);
+    let second = begun(&mut world, "bob");
+    choose(&mut world, first, "no interest");
+    world.run();
+    assert!(!world.is_live(second), "the phone stops ringing");
+    assert_eq!(task(&world, id).state.as_str(), "never");
+    let number = LEE.parse().expect("a number");
+    assert!(read_opt_out(&world.copy.rows, &tenant(), number).is_some());
+    check_counts(&world);
+}

@@ -1,0 +1,86 @@
+//! Night mode by feature code, with its BLF key and audit trail.
+
+use strowger_model::command::Reply;
+use strowger_model::encoding::decode_row;
+use strowger_model::pbx::business_hours::NightModeSpec;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::access::AuditRow;
+use strowger_model::site::{AfterHoursAction, Target};
+
+use crate::harness::{World, tenant};
+use crate::pbx::blf::{subscribe, woken};
+use crate::pbx::hours::{apply, led_to, say, site_with, times};
+
+const HOUR: u64 = 3_600_000;
+
+/// Open in hours 1 to 4 and 5 to 10; it is hour 2.
+fn office(is_sticky: bool) -> World {
+    let mut site = site_with(AfterHoursAction::To(Target::Queue("sales".into())));
+    site.hours.values_mut().next().expect("hours").night = NightModeSpec {
+        code: "*280".into(),
+        extensions: ["1001".into()].into(),
+        is_sticky,
+    };
+    let mut world = World::new();
+    apply(&mut world, site, 1, vec![times(15)]);
+    world.advance(2 * HOUR);
+    world
+}
+
+fn is_lit(world: &World) -> bool {
+    world.state(|state| state.is_feature_lit(&(tenant(), "*280".into())))
+}
+
+#[test]
+fn only_listed_extensions_toggle_and_every_attempt_is_audited() {
+    let mut world = office(false);
+    for (by, what, queue) in [
+        ("1002", "night mode on", "support"),
+        ("1001", "night mode on", "sales"),
+        ("1001", "night mode off", "support"),
+    ] {
+        world.call(by, "*280");
+        assert_eq!(led_to(&mut world), queue);
+        let trail = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
+        let last: AuditRow = decode_row(&trail.last().expect("an entry").1).expect("a row");
+        assert_eq!(
+            (last.by, last.what.as_str()),
+            (format!("extension {by}"), what)
+        );
+        assert_eq!(last.refused.is_some(), by == "1002");
+    }
+    assert!(matches!(
+        world.invite_at(1, "+4930123", "*280"),
+        Reply::CallRefused(_)
+    ));
+}
+
+#[test]
+fn the_lamp_follows_the_code_the_api_and_expiry() {
+    let mut world = office(false);
+    assert_eq!(subscribe(&mut world, "key", "*280"), Reply::Done);
+    assert!(woken(&world, "*280") && !is_lit(&world));
+    world.invite_at(1, "1001", "*280");
+    assert!(woken(&world, "*280") && is_lit(&world));
+    say(&mut world, None, 0);
+    assert!(woken(&world, "*280") && !is_lit(&world));
+    say(&mut world, Some(false), 1_000);
+    assert!(woken(&world, "*280") && is_lit(&world));
+    world.advance(1_000);
+    assert!(!is_lit(&world));
+}
+
+#[test]
+fn only_a_sticky_closure_outlasts_the_schedule() {
+    for is_sticky in [false, true] {
+        let mut world = office(is_sticky);
+        world.call("1001", "*280");
+        world.advance(4 * HOUR);
+        assert_eq!(is_lit(&world), is_sticky);
+        world.advance(18 * HOUR);
+        world.call("1001", "*280");
+        assert!(!is_lit(&world), "opened an hour early");
+        world.advance(11 * HOUR);
+        assert!(is_lit(&world), "closed as scheduled");
+    }
+}

@@ -1,0 +1,141 @@
+//! Attended transfer into a conference room.
+
+use strowger_model::command::{Action, Observation, Reply};
+use strowger_model::ids::{CallId, Extension, LegId};
+use strowger_model::limits;
+use strowger_model::site::RoomSpec;
+
+use crate::call::join::connect;
+use crate::harness::{World, site};
+use crate::pbx::conference::all_talk;
+use crate::pbx::consult::dials;
+use crate::pbx::moderator::enters;
+use crate::pbx::transfer::{hangs_up, talk, told, transfers};
+
+fn office(is_moderated: bool) -> World {
+    let mut site = site();
+    let room = RoomSpec {
+        pin: Some("1234".into()),
+        moderator_pin: is_moderated.then(|| "99".into()),
+        wait_for_moderator: is_moderated,
+        end_with_moderator: is_moderated,
+        people: 3,
+        ..RoomSpec::default()
+    };
+    site.rooms.insert("7000".into(), room);
+    let mut world = World::with_site(site);
+    world.register("1002", "desk", 3_600);
+    world
+}
+
+fn enter_pin(world: &mut World, call: CallId, leg: LegId) {
+    world.observe(
+        call,
+        vec![Observation::PinTyped {
+            leg,
+            is_right: true,
+        }],
+    );
+    world.run();
+}
+
+fn participants(world: &World, room: CallId) -> Vec<LegId> {
+    let row = world.row(room);
+    assert_eq!(row.room(), Some("7000"));
+    let live = row.legs.iter().filter(|leg| leg.is_live()).count();
+    let legs: Vec<LegId> = row.connected_legs().map(|leg| leg.id).collect();
+    assert_eq!(legs.len(), live);
+    legs
+}
+
+#[test]
+fn the_transferee_takes_the_seat_by_refer_or_api_in_either_direction() {
+    for (at, waiting) in [(1, 0), (1, 1), (1, 2), (2, 0), (2, 1), (2, 2)] {
+        for (is_reversed, by_api) in [(false, false), (true, false), (false, true), (true, true)] {
+            let mut world = office(false);
+            let (call, guest, own) = talk(&mut world, "1001", "1002");
+            let mut entered = Vec::new();
+            for from in ["1003", "1004"].into_iter().take(waiting).chain(["1002"]) {
+                let Reply::Call { call, leg } = world.invite_at(at, from, "7000") else {
+                    panic!("{from} may dial the room");
+                };
+                world.run();
+                enter_pin(&mut world, call, leg);
+                entered.push((call, leg));
+            }
+            let room = entered[0].0;
+            let (_, seat) = entered.pop().expect("the transferor has entered");
+            let mut pair = [(call, own), (room, seat)];
+            if is_reversed {
+                pair.reverse();
+            }
+            if by_api {
+                let action = Action::Connect {
+                    call: pair[0].0,
+                    consult: pair[1].0,
+                    by: Extension::from("1002"),
+                };
+                assert_eq!(world.act(action), Reply::Done);
+                world.run();
+            } else {
+                connect(&mut world, pair[0], pair[1]);
+            }
+            assert_eq!(world.cdr(call).joined, Some(room));
+            assert_eq!(
+                transfers(&world, call),
+                [("1002".to_string(), "7000".to_string(), 200)]
+            );
+            world.node_down(world.row(room).owner.0, 1);
+            world.run();
+            let expected: Vec<LegId> = entered.iter().map(|one| one.1).chain([guest]).collect();
+            assert_eq!(participants(&world, room), expected);
+            if waiting > 0 {
+                all_talk(&world, room, &expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_moderators_transferee_waits_as_a_participant() {
+    let mut world = office(true);
+    let (call, guest, own) = talk(&mut world, "1001", "1002");
+    let (room, seat) = enters(&mut world, "1002", true);
+    connect(&mut world, (call, own), (room, seat));
+    world.advance(limits::FINAL_PROMPT_MS);
+    assert_eq!(participants(&world, room), [guest]);
+    let row = world.row(room);
+    let moderation = row.moderation().expect("the room is moderated");
+    assert!(moderation.is_waiting && !moderation.seats[&guest].is_moderator);
+}
+
+#[test]
+fn a_rejected_transfer_keeps_both_calls() {
+    let mut world = office(true);
+    let (call, guest, own) = talk(&mut world, "1001", "1002");
+    let (room, seat) = enters(&mut world, "1002", true);
+    let (_, one) = enters(&mut world, "1003", false);
+    let (_, two) = enters(&mut world, "1004", false);
+    connect(&mut world, (room, one), (call, own));
+    assert_eq!(told(&world, room, one), Some(603), "another party's call");
+    connect(&mut world, (call, own), (room, seat));
+    assert_eq!(told(&world, call, own), Some(486), "the reserved seat");
+    hangs_up(&mut world, room, two);
+    dials(&mut world, room, seat, "*2");
+    connect(&mut world, (room, seat), (call, own));
+    assert_eq!(told(&world, room, seat), Some(486), "locked");
+    assert_eq!(participants(&world, room), [seat, one]);
+    all_talk(&world, call, &[guest, own]);
+}
+
+#[test]
+fn the_feature_code_sends_the_transferee_to_the_pin_prompt() {
+    let mut world = office(false);
+    let (room, first) = enters(&mut world, "1003", false);
+    let (call, guest, own) = talk(&mut world, "1001", "1002");
+    dials(&mut world, call, own, "*2");
+    dials(&mut world, call, own, "7000");
+    assert_eq!(participants(&world, room), [first]);
+    enter_pin(&mut world, call, guest);
+    all_talk(&world, room, &[first, guest]);
+}

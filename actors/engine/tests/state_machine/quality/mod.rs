@@ -1,0 +1,3 @@
+//! Quality management.
+
+pub(crate) mod reviews;

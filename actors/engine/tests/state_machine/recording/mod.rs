@@ -1,0 +1,5 @@
+//! Call recording.
+
+mod control;
+mod pbx_policy;
+pub(crate) mod policy;

@@ -1,0 +1,155 @@
+//! The recording policy of extensions, ring groups, routes and conference rooms.
+
+use std::collections::BTreeSet;
+
+use strowger_model::command::Observation;
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{BlobId, CallId, Extension, LegId};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::limits;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::recording::RecordingRow;
+use strowger_model::site::RecordRule::{Always, Never, OnDemand};
+use strowger_model::site::{NumberSpec, RecordRule, RingGroupSpec, RoomSpec, Target};
+
+use crate::harness::{World, site};
+use crate::pbx::consult::dials;
+use crate::pbx::moderator::enters;
+use crate::pbx::transfer::{hangs_up, refer, talk};
+
+/// Extension 1001 has one rule; 1002, the group at 600, the route and the room at 7000 have the other.
+fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
+    let mut site = site();
+    for (extension, rule) in [("1001", own), ("1002", record)] {
+        site.extensions
+            .get_mut(&Extension::from(extension))
+            .expect("known")
+            .record = rule;
+    }
+    site.routes[0].record = record;
+    let group = RingGroupSpec {
+        members: vec!["1003".into()],
+        record,
+        ..RingGroupSpec::default()
+    };
+    site.ring_groups.insert("desk".into(), group);
+    site.numbers
+        .insert("600".into(), NumberSpec::new(Target::Group("desk".into())));
+    let room = RoomSpec {
+        moderator_pin: Some("99".into()),
+        record,
+        ..RoomSpec::default()
+    };
+    site.rooms.insert("7000".into(), room);
+    site.recordings.notice = Some(BlobId([9; 32]));
+    site.recordings.refuse_key = DtmfDigit::parse('9');
+    let mut world = World::with_site(site);
+    for extension in ["1001", "1002", "1003", "1004"] {
+        world.register(extension, "desk", 3_600);
+    }
+    world
+}
+
+fn recorded(world: &World, call: CallId) -> BTreeSet<LegId> {
+    let tape = world.seen[&call].tape.as_ref();
+    tape.map(|tape| &tape.customers | &tape.others)
+        .unwrap_or_default()
+}
+
+fn recordings(world: &World) -> Vec<RecordingRow> {
+    let rows = world
+        .copy
+        .rows
+        .scan(Table::Recording, &[], None, usize::MAX);
+    rows.iter()
+        .map(|(_, row)| decode_row(row).expect("a row"))
+        .collect()
+}
+
+#[test]
+fn never_beats_always_beats_on_demand_from_any_source() {
+    for to in ["1002", "600", "05550123"] {
+        for (own, other, before, after_code) in [
+            (None, None, 0, 0),
+            (None, Some(OnDemand), 0, 2),
+            (Some(OnDemand), Some(Always), 2, 0),
+            (Some(Always), None, 2, 0),
+            (Some(Always), Some(Never), 0, 0),
+            (Some(Never), Some(Always), 0, 0),
+        ] {
+            let mut world = office(own, other);
+            let (call, caller, _) = talk(&mut world, "1001", to);
+            assert_eq!(
+                recorded(&world, call).len(),
+                before,
+                "{to} {own:?} {other:?}"
+            );
+            dials(&mut world, call, caller, "*4");
+            assert_eq!(
+                recorded(&world, call).len(),
+                after_code,
+                "{to} {own:?} {other:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_extensions_rule_covers_its_forwarding_but_no_emergency_call() {
+    let mut world = office(Some(Always), None);
+    world.call("1001", "*7105550123");
+    let (call, ..) = talk(&mut world, "1004", "1001");
+    assert_eq!(recorded(&world, call).len(), 2);
+    let (call, ..) = talk(&mut world, "1001", "112");
+    assert!(recorded(&world, call).is_empty());
+}
+
+#[test]
+fn a_room_records_only_audible_participants_who_consent() {
+    let mut world = office(Some(Never), Some(Always));
+    let (room, guest) = enters(&mut world, "+4930123", false);
+    let (_, moderator) = enters(&mut world, "1003", true);
+    assert_eq!(recorded(&world, room), [guest, moderator].into());
+    let (_, unrecorded) = enters(&mut world, "1001", false);
+    assert!(recorded(&world, room).is_empty());
+    hangs_up(&mut world, room, unrecorded);
+    world.advance(limits::RECORDING_REFUSED_MS + 1);
+    for digits in ["9", "*4", "*1"] {
+        dials(&mut world, room, guest, digits);
+    }
+    assert_eq!(recorded(&world, room), [moderator].into());
+    let (_, late) = enters(&mut world, "+4930124", false);
+    assert!(world.seen[&room].legs[&late].informed);
+    dials(&mut world, room, late, "9");
+    assert!(recorded(&world, room).is_empty() && recordings(&world).is_empty());
+}
+
+#[test]
+fn a_rooms_recording_is_separate_from_its_first_callers() {
+    for rule in [None, Some(Always)] {
+        let mut world = office(Some(Always), rule);
+        world.sign_in("amy");
+        let (room, leg, agent) = talk(&mut world, "+4930123", "4008");
+        refer(&mut world, room, agent, "7000");
+        hangs_up(&mut world, room, agent);
+        world.observe(
+            room,
+            vec![Observation::PinTyped {
+                leg,
+                is_right: true,
+            }],
+        );
+        let (_, moderator) = enters(&mut world, "1001", true);
+        hangs_up(&mut world, room, moderator);
+        hangs_up(&mut world, room, leg);
+        let rows = recordings(&world);
+        assert_eq!(rows.len(), 1 + usize::from(rule.is_some()));
+        assert_eq!(world.cdr(room).recording, Some(rows[0].id));
+        assert!(rows[0].queue.is_some() && rows.iter().all(|row| row.ended_at.is_some()));
+        assert!(
+            rows[1..]
+                .iter()
+                .all(|row| row.to == "7000" && row.queue.is_none() && row.agents.is_empty())
+        );
+    }
+}

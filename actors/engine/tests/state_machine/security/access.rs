@@ -1,0 +1,336 @@
+//! Access tokens and the audit trail: who may give a command is decided at its commit.
+
+use strowger_model::command::{Action, AuthoredCommand, Command, Rejection, Reply};
+use strowger_model::encoding::decode_row;
+use strowger_model::ids::{AgentId, NodeId, QueueName, TokenId};
+use strowger_model::keys::secret_key;
+use strowger_model::limits::{AUDIT_TEXT_BYTES, DAY_MS, TOKENS};
+use strowger_model::operations::event::Value;
+use strowger_model::ports::{RowsRead, Table};
+use strowger_model::security::access::{AuditRow, Author, Role, TokenOptions, TokenSpec};
+
+use crate::harness::{World, refusal, site, tenant};
+use crate::rows::Copy;
+
+pub fn spec(role: Role, name: &str) -> TokenSpec {
+    TokenSpec {
+        tenant: tenant(),
+        name: name.to_string(),
+        role,
+        agent: (role == Role::Agent).then(|| AgentId::from("amy")),
+        queues: [].into(),
+        hash: [7; 32],
+        client: None,
+        teams: [].into(),
+        is_client_admin: false,
+        extension: None,
+    }
+}
+
+fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
+    Command::TokenCreate {
+        spec,
+        lasts_ms,
+        options: Default::default(),
+    }
+}
+
+/// Makes a token as the operator does, with the admin token.
+pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenId {
+    match give(world, ADMIN, create(spec, lasts_ms)) {
+        Reply::Token { token, .. } => token,
+        other => panic!("no token: {other:?}"),
+    }
+}
+
+const ADMIN: Author = Author::Admin { renewals: 0 };
+
+fn give(world: &mut World, author: Author, command: Command) -> Reply {
+    world.propose(Command::Given(AuthoredCommand {
+        author,
+        what: "agent pause".to_string(),
+        on: String::new(),
+        command: Box::new(command),
+        reason: None,
+        idempotency: None,
+    }))
+}
+
+fn pause(agent: &str) -> Command {
+    Command::Act {
+        id: "x".to_string(),
+        tenant: tenant(),
+        action: Action::Pause {
+            agent: AgentId::from(agent),
+            reason: "tea".to_string(),
+        },
+    }
+}
+
+fn trail(world: &World) -> Vec<AuditRow> {
+    let rows = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
+    let rows = rows.iter().map(|(_, value)| decode_row(value));
+    rows.map(|row| row.expect("an entry of this version"))
+        .collect()
+}
+
+fn conflict(reply: &Reply) -> &str {
+    match refusal(reply) {
+        Rejection::Conflict(why) => why,
+        other => panic!("no conflict: {other:?}"),
+    }
+}
+
+#[test]
+fn a_command_names_its_author_in_events_and_audit_trail() {
+    let mut world = World::at_work(&["amy"]);
+    let sue = made(&mut world, spec(Role::Supervisor, "sue"), None);
+    assert_eq!(
+        give(&mut world, Author::Token(sue), pause("amy")),
+        Reply::Done
+    );
+    let events = world.events();
+    let told = events
+        .iter()
+        .find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
+    let author = told.expect("she is paused").fields.last().cloned();
+    assert_eq!(author, Some(("author".to_string(), Value::from("sue"))));
+    let reply = give(&mut world, Author::Token(sue), pause("nobody"));
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
+    world.sign_in("bob");
+    let last = world.events().pop().expect("bob is at work");
+    assert!(last.fields.iter().all(|(name, _)| name != "author"));
+
+    let trail = trail(&world);
+    let [created, done, refused] = trail.as_slice() else {
+        panic!("one entry for each command of a person: {trail:?}");
+    };
+    assert_eq!((created.by.as_str(), created.token), ("admin", None));
+    assert_eq!(created.on, sue.to_string());
+    assert_eq!((done.by.as_str(), done.token), ("sue", Some(sue)));
+    assert_eq!((done.what.as_str(), &done.refused), ("agent pause", &None));
+    assert_eq!(refused.refused.as_deref(), Some("no such agent nobody"));
+}
+
+#[test]
+fn removal_of_a_node_is_noted_once() {
+    let mut world = World::new();
+    world.node_down(2, 1);
+    let remove = Command::Act {
+        id: String::new(),
+        tenant: tenant(),
+        action: Action::Forget { node: NodeId(2) },
+    };
+    // The first command notes the request, before the node leaves the group.
+    for command in [Command::Tick, remove.clone()] {
+        assert_eq!(give(&mut world, ADMIN, command), Reply::Done);
+    }
+    assert_eq!(trail(&world).len(), 1);
+    let again = give(&mut world, ADMIN, remove);
+    assert!(matches!(refusal(&again), Rejection::NotFound(_)));
+    assert_eq!(trail(&world).len(), 2, "a refusal is noted");
+}
+
+#[test]
+fn revoked_token_gives_no_command_from_its_revocation_on() {
+    let mut world = World::at_work(&["amy"]);
+    let token = made(&mut world, spec(Role::Supervisor, ""), None);
+    let author = Author::Token(token);
+    let revoke = Command::TokenRevoke { token };
+    // Both are in one entry, as from two nodes at the same time.
+    let late = Command::Given(AuthoredCommand {
+        author,
+        what: String::new(),
+        on: String::new(),
+        command: Box::new(pause("amy")),
+        reason: None,
+        idempotency: None,
+    });
+    let replies = world.propose_all(&[revoke.clone(), late]);
+    assert_eq!(
+        replies,
+        [Reply::Done, Reply::Refused(Rejection::Unauthorized)]
+    );
+    assert_eq!(world.agent("amy").as_str(), "ready");
+    assert!(matches!(
+        refusal(&world.propose(revoke)),
+        Rejection::NotFound(_)
+    ));
+    assert_eq!(trail(&world).len(), 1, "only how it was made");
+}
+
+#[test]
+fn a_token_ends_by_itself() {
+    let mut world = World::new();
+    let token = made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS));
+    let author = Author::Token(token);
+    world.advance(DAY_MS - 1);
+    assert_eq!(
+        world.state(|state| state.author_name(author)),
+        Some("board".into())
+    );
+    world.advance(1);
+    assert_eq!(world.state(|state| state.author_name(author)), None);
+    assert!(world.state(|state| state.tokens.is_empty()));
+    let ended = world.events();
+    assert!(ended.iter().any(|event| event.kind == "token.ended"));
+}
+
+#[test]
+fn renewed_admin_token_is_the_only_one() {
+    let mut world = World::new();
+    let renewed = give(&mut world, ADMIN, Command::AdminRenew);
+    assert_eq!(renewed, Reply::AdminRenewed { renewals: 1 });
+    let old = give(&mut world, ADMIN, Command::Tick);
+    assert_eq!(old, Reply::Refused(Rejection::Unauthorized));
+    let new = Author::Admin { renewals: 1 };
+    assert_eq!(give(&mut world, new, Command::Tick), Reply::Done);
+    let restarted = Copy::restored(&world.copy.rows);
+    assert_eq!(restarted.words(), world.copy.words());
+    world.propose(Command::Refounded);
+    assert_eq!(world.state(|state| state.meta.admin_renewals), 0);
+}
+
+#[test]
+fn a_level_cannot_be_raised_by_a_person() {
+    let mut world = World::new();
+    let inner = Command::Given(AuthoredCommand {
+        author: ADMIN,
+        what: String::new(),
+        on: String::new(),
+        command: Box::new(Command::Tick),
+        reason: None,
+        idempotency: None,
+    });
+    for command in [Command::Raise { level: 1 }, inner] {
+        let reply = give(&mut world, ADMIN, command);
+        assert_eq!(reply, Reply::Refused(Rejection::Unreadable));
+    }
+}
+
+#[test]
+fn tokens_that_make_no_sense_are_refused() {
+    let mut world = World::new();
+    made(&mut world, spec(Role::Reader, "board"), None);
+    let with = |change: fn(&mut TokenSpec)| {
+        let mut spec = spec(Role::Reader, "other");
+        change(&mut spec);
+        create(spec, None)
+    };
+    let conflicts: [fn(&mut TokenSpec); 9] = [
+        |spec| spec.name = "board".to_string(),
+        |spec| spec.name = "admin".to_string(),
+        |spec| spec.name = TokenId(5).to_string(),
+        |spec| spec.name = "x".repeat(65),
+        |spec| spec.name = "a\nb".to_string(),
+        |spec| spec.role = Role::Agent,
+        |spec| spec.agent = Some(AgentId::from("amy")),
+        |spec| spec.queues = (0..101).map(|n| QueueName::from(format!("q{n}"))).collect(),
+        |spec| {
+            spec.role = Role::Admin;
+            spec.queues = [QueueName::from("support")].into();
+        },
+    ];
+    for (n, change) in conflicts.into_iter().enumerate() {
+        let reply = world.propose(with(change));
+        assert!(!conflict(&reply).is_empty(), "{n}");
+    }
+    let unknown: [fn(&mut TokenSpec); 3] = [
+        |spec| spec.queues = [QueueName::from("nowhere")].into(),
+        |spec| spec.tenant = "another".into(),
+        |spec| {
+            spec.role = Role::Agent;
+            spec.agent = Some(AgentId::from("nobody"));
+        },
+    ];
+    for (n, change) in unknown.into_iter().enumerate() {
+        let reply = world.propose(with(change));
+        assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{n}");
+    }
+    assert_eq!(world.state(|state| state.tokens.len()), 1);
+}
+
+#[test]
+fn there_is_a_most_of_tokens() {
+    let mut world = World::new();
+    for n in 0..TOKENS {
+        made(&mut world, spec(Role::Reader, &format!("board {n}")), None);
+    }
+    let reply = world.propose(create(spec(Role::Reader, "one more"), None));
+    assert!(conflict(&reply).contains("revoke some"), "{reply:?}");
+}
+
+#[test]
+fn tokens_of_agents_go_with_their_agents() {
+    let mut world = World::new();
+    let token = made(&mut world, spec(Role::Agent, "amy's"), None);
+    let other = made(&mut world, spec(Role::Reader, "board"), None);
+    let mut without = site();
+    without.agents.remove(&AgentId::from("amy"));
+    world.apply_site(without, 1);
+    world.apply_site(site(), 2);
+    let left: Vec<TokenId> = world.state(|state| state.tokens.keys().copied().collect());
+    assert!(left == [other], "{token} would be another person's");
+}
+
+#[test]
+fn audit_trail_is_kept_as_long_as_records() {
+    let mut site = site();
+    site.records_days = 2;
+    let mut world = World::with_site(site);
+    let long = Command::Given(AuthoredCommand {
+        author: ADMIN,
+        what: "ü".repeat(AUDIT_TEXT_BYTES),
+        on: "x".repeat(10 * AUDIT_TEXT_BYTES),
+        command: Box::new(Command::Tick),
+        reason: None,
+        idempotency: None,
+    });
+    world.propose(long);
+    let entry = trail(&world).pop().expect("noted");
+    assert_eq!(
+        (entry.what.len(), entry.on.len()),
+        (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES)
+    );
+    world.advance(2 * DAY_MS - 60_000);
+    give(&mut world, ADMIN, pause("nobody"));
+    assert_eq!(trail(&world).len(), 2, "nothing goes early");
+    world.advance(200_000);
+    assert_eq!(trail(&world).len(), 1);
+    assert!(trail(&world)[0].refused.is_some(), "the newer one stays");
+}
+
+#[test]
+fn tokens_and_the_audit_log_outlast_a_wrong_date() {
+    let mut world = World::new();
+    let author = Author::Token(made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS)));
+    crate::cluster::clock::boot_a_year_ahead(&mut world);
+    assert_eq!(world.state(|state| state.author_name(author)), None);
+    crate::cluster::clock::step_back_a_year(&mut world);
+    assert!(world.state(|state| state.author_name(author)).is_some());
+    assert_eq!(trail(&world).len(), 1);
+    world.advance(DAY_MS);
+    assert!(world.state(|state| state.tokens.is_empty()));
+}
+
+#[test]
+fn revoking_an_ami_token_deletes_its_secret() {
+    let (mut world, spec) = (World::new(), spec(Role::Supervisor, "crm"));
+    let key = secret_key(&tenant(), &spec.ami_secret_name());
+    let options = TokenOptions {
+        ami_secret: Some(vec![1]),
+        auto_answer: false,
+    };
+    let command = Command::TokenCreate {
+        spec,
+        lasts_ms: None,
+        options,
+    };
+    assert_eq!(command.feature_level(), 3);
+    let Reply::Token { token, .. } = world.propose(command) else {
+        panic!("no token")
+    };
+    assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![1]));
+    world.propose(Command::TokenRevoke { token });
+    assert_eq!(world.copy.rows.get(Table::Secret, &key), None);
+}

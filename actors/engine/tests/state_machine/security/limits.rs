@@ -1,0 +1,571 @@
+//! Limits of calls outside: none is exceeded by one, on whichever node the calls are and whichever dies.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use strowger_model::call::reconcile::Audio;
+use strowger_model::call::{Cause, ConfirmationTone, DesiredLegState};
+use strowger_model::command::{Action, CallArrived, Command, Observation, Reply};
+use strowger_model::ids::{CallId, Extension, HoursName, LegId, TrunkName};
+use strowger_model::ivr::speech::DtmfDigit;
+use strowger_model::pbx::business_hours::{HoursSpec, Span};
+use strowger_model::security::spending::{Limit, Payer, SpendingRow};
+use strowger_model::site::{ClientSpec, ExtensionSpec, LimitSpec, NumberRule, RateSpec, Site};
+use strowger_model::time::TimeMs;
+
+use crate::effort::cases;
+use crate::harness::{Phone, World, caller, forwards, refusal};
+use crate::pbx::transfer::{refer, talk};
+use crate::site::{address, site, tenant};
+use crate::trunk::channels::{
+    A1, Step, is_out, play, refused_with, restarts_equal, rung, step, two_trunks,
+};
+
+/// Trunks `a` and `b`, and these limits.
+fn limited(change: impl FnOnce(&mut Site)) -> World {
+    let mut site = two_trunks(60);
+    change(&mut site);
+    World::with_site(site)
+}
+
+fn extension<'s>(site: &'s mut Site, name: &str) -> &'s mut ExtensionSpec {
+    let spec = site.extensions.get_mut(&Extension::from(name));
+    spec.expect("the site has it")
+}
+
+/// The limits of extension 1001.
+fn own(site: &mut Site) -> &mut LimitSpec {
+    &mut extension(site, "1001").limits
+}
+
+fn of_trunk<'s>(site: &'s mut Site, name: &str) -> &'s mut LimitSpec {
+    let spec = site.trunks.get_mut(&TrunkName::from(name));
+    &mut spec.expect("the site has it").limits
+}
+
+fn payer(extension: &str) -> Payer {
+    Payer::Extension(extension.into())
+}
+
+fn spending(world: &World, payer: Payer) -> SpendingRow {
+    let key = (tenant(), payer);
+    let row = world.state(|state| state.spending.get(&key).cloned());
+    row.unwrap_or_else(|| SpendingRow::new(key.0, key.1))
+}
+
+/// The limits that have refused or ended calls, by those who pay.
+fn hits(world: &World) -> Vec<(Payer, Limit)> {
+    world.state(|state| {
+        let rows = state.spending.values();
+        let hits = rows.flat_map(|row| {
+            let hits = row.hits.iter();
+            hits.map(move |hit| (row.payer.clone(), hit.limit))
+        });
+        hits.collect()
+    })
+}
+
+/// A line of a site, the payer who is limited by it, and the limit.
+type Limited = (fn(&mut Site), Payer, Limit);
+
+#[test]
+fn each_limit_refuses_the_third_call() {
+    let cases: [Limited; 8] = [
+        (
+            |site| of_trunk(site, "a").calls = Some(2),
+            Payer::Trunk("a".into()),
+            Limit::Calls,
+        ),
+        (
+            |site| of_trunk(site, "a").minutes_per_day = Some(2),
+            Payer::Trunk("a".into()),
+            Limit::MinutesPerDay,
+        ),
+        (
+            |site| own(site).calls_per_hour = Some(2),
+            payer("1001"),
+            Limit::CallsPerHour,
+        ),
+        (
+            |site| own(site).minutes_per_day = Some(2),
+            payer("1001"),
+            Limit::MinutesPerDay,
+        ),
+        (
+            |site| own(site).minutes_per_month = Some(2),
+            payer("1001"),
+            Limit::MinutesPerMonth,
+        ),
+        (
+            |site| own(site).cost_per_day = Some(89),
+            payer("1001"),
+            Limit::CostPerDay,
+        ),
+        (
+            |site| own(site).cost_per_month = Some(89),
+            payer("1001"),
+            Limit::CostPerMonth,
+        ),
+        (
+            |site| {
+                let mut spec = ClientSpec::default();
+                spec.limits.calls = Some(2);
+                site.clients.insert("shop".into(), spec);
+                extension(site, "1001").client = Some("shop".into());
+            },
+            Payer::Client("shop".into()),
+            Limit::Calls,
+        ),
+    ];
+    for (change, payer, limit) in cases {
+        let mut world = limited(|site| {
+            site.tariff.rates = vec![RateSpec {
+                prefix: String::new(),
+                per_minute: 30,
+            }];
+            change(site);
+        });
+        let first = world.call("1001", "85550");
+        world.call("1001", "85550");
+        let third = world.invite_at(2, "1001", "85550");
+        assert_eq!(refused_with(&third), limit.cause(), "{limit:?}");
+        assert_eq!(hits(&world), [(payer.clone(), limit)]);
+        let foreseen =
+            world.state(|state| state.predict_rejection(&tenant(), &caller("1001"), "85550"));
+        assert!(foreseen.is_some(), "{limit:?}");
+        if matches!(payer, Payer::Extension(_)) {
+            world.call("1002", "85550");
+        }
+        // The first one never talked.
+        world.leaves(first);
+        let again = world.invite_at(2, "1001", "85550");
+        let is_open = matches!(again, Reply::Call { .. });
+        assert_eq!(is_open, limit != Limit::CallsPerHour, "{limit:?}");
+        restarts_equal(&world);
+    }
+}
+
+#[test]
+fn closed_numbers_hours_and_unknown_prices_refuse_a_call() {
+    let mut world = limited(|site| {
+        site.tariff.numbers = vec![NumberRule::deny("+"), NumberRule::deny("118")];
+        extension(site, "1002").limits.numbers = vec![NumberRule::allow("+44")];
+        extension(site, "1090").limits.is_free = true;
+        extension(site, "1003").limits.cost_per_day = Some(1_000);
+        extension(site, "1004").limits.hours = Some(HoursName::from("office"));
+        let spec = HoursSpec {
+            timezone: "UTC".to_string(),
+            week: std::array::from_fn(|_| vec![Span { from: 60, to: 240 }]),
+            holidays: BTreeMap::new(),
+            ..HoursSpec::default()
+        };
+        site.hours.insert(HoursName::from("office"), spec);
+    });
+    let by_hand = |open| Action::Override {
+        hours: HoursName::from("office"),
+        open: Some(open),
+        until: TimeMs(crate::harness::BEGIN + 3_600_000),
+    };
+    world.act(by_hand(false));
+    for (from, to, cause) in [
+        ("1001", "800442071234567", Some(Cause::NUMBER_CLOSED)),
+        ("1001", "8+442071234567", Some(Cause::NUMBER_CLOSED)),
+        ("1001", "811833", Some(Cause::NUMBER_CLOSED)),
+        ("1001", "85550", None),
+        ("1002", "800442071234567", None),
+        ("1002", "80033142345678", Some(Cause::NUMBER_CLOSED)),
+        ("1090", "80033142345678", None),
+        ("1003", "85550", Some(Cause::LIMIT)),
+        ("1004", "85550", Some(Cause::HOURS_CLOSED)),
+    ] {
+        let reply = world.invite_at(1, from, to);
+        let refused = match reply {
+            Reply::CallRefused(cause) => Some(cause),
+            _ => None,
+        };
+        assert_eq!(refused, cause, "{from} {to}");
+    }
+    world.act(by_hand(true));
+    world.call("1004", "85550");
+}
+
+#[test]
+fn talk_ends_within_its_last_minute_after_a_tone() {
+    let mut world = limited(|site| own(site).minutes_per_day = Some(2));
+    let call = world.call("1001", "85550");
+    let leg = world.far_leg(call);
+    world.answers(call, leg);
+    let mut tones = Vec::new();
+    for step in 1..240_u64 {
+        world.advance(500);
+        if !world.is_live(call) {
+            break;
+        }
+        let row = world.row(call);
+        let caller = row.caller().expect("the caller talks");
+        if row.steady_audio(caller) == Audio::Tone(ConfirmationTone::Refused) {
+            tones.push(step * 500);
+        }
+    }
+    assert_eq!(tones, [110_000, 110_500, 111_000]);
+    assert_eq!(world.cdr(call).talk_ms, 118_000);
+    assert_eq!(hits(&world), [(payer("1001"), Limit::MinutesPerDay)]);
+    let next = world.invite_at(1, "1001", "85550");
+    assert_eq!(refused_with(&next), Cause::LIMIT);
+    // It is afternoon, and the next day has minutes of its own.
+    world.advance(10 * 3_600_000);
+    world.call("1001", "85550");
+}
+
+#[test]
+fn minutes_that_did_not_begin_are_given_back() {
+    let mut world = limited(|site| own(site).minutes_per_day = Some(100));
+    let mut all = 0;
+    for (talk_ms, minutes) in [
+        (None, 0),
+        (Some(1_000), 1),
+        (Some(55_000), 1),
+        (Some(61_000), 2),
+        (Some(200_000), 4),
+    ] {
+        let call = world.call("1001", "85550");
+        if let Some(talk_ms) = talk_ms {
+            let leg = world.far_leg(call);
+            world.answers(call, leg);
+            world.advance(talk_ms);
+        }
+        world.leaves(call);
+        all += minutes;
+        let row = spending(&world, payer("1001"));
+        assert_eq!((row.day.minutes, row.month.minutes), (all, all));
+        assert_eq!(row.calls, 0, "after {talk_ms:?}");
+    }
+}
+
+#[test]
+fn limits_hold_while_nodes_die() {
+    let mut world = limited(|site| {
+        of_trunk(site, "a").calls = Some(1);
+        own(site).minutes_per_day = Some(3);
+        own(site).calls_per_hour = Some(2);
+    });
+    let call = world.call("1001", "85550");
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.run();
+    // It rings anew, and is one call at once. The lost attempt has taken one of the minutes.
+    let leg = world.leg(call, is_out).id;
+    assert_eq!(spending(&world, payer("1001")).calls, 1);
+    let other = world.invite_at(2, "1002", "85550");
+    assert_eq!(refused_with(&other), Cause::LIMIT);
+    world.answers(call, leg);
+    world.advance(30_000);
+    let owner = world.row(call).owner;
+    world.node_down(owner.0, 1);
+    world.run();
+    world.advance(87_000);
+    assert!(world.is_live(call));
+    let other = world.invite_at(2, "1002", "85550");
+    assert_eq!(refused_with(&other), Cause::LIMIT);
+    world.advance(2_000);
+    assert!(!world.is_live(call), "two minutes are over");
+    world.call("1002", "85550");
+    restarts_equal(&world);
+}
+
+/// A call outside that a node proposes.
+fn arrives(world: &World, at: u8) -> Command {
+    let row = world.state(|state| state.addresses[&address(at)].clone());
+    Command::CallArrived(CallArrived {
+        tenant: tenant(),
+        address: address(at),
+        node: row.holder.unwrap_or_default(),
+        epoch: row.epoch,
+        from: caller("1001"),
+        to: "85550".to_string(),
+        sip_call_id: format!("many-{at}"),
+        remote: None,
+        called: None,
+        checkpoint: Some(b"invite".to_vec()),
+        replaces: None,
+        known_as: Vec::new(),
+        data: Default::default(),
+        is_stranger: false,
+        received_at: None,
+        source: None,
+        ack: Default::default(),
+    })
+}
+
+#[test]
+fn numbers_that_can_be_read_in_two_ways_do_not_go_out() {
+    for (number, goes_out) in [
+        ("85550", true),
+        ("8*31#5550#", true),
+        ("800442071234567;x=+4930", false),
+        ("800442071234567+5550", false),
+        ("85%3550", false),
+        ("85\u{ff05}3550", false),
+        ("809*00123456", false),
+        ("80#0442071234567", false),
+    ] {
+        let site = two_trunks(60);
+        let way = strowger_model::pbx::dial_plan::outbound_route(&site, number);
+        assert_eq!(way.is_some(), goes_out, "{number}");
+    }
+}
+
+#[test]
+fn attempt_lost_with_its_node_counts_as_a_call() {
+    let cases: [fn(&mut Site); 2] = [
+        |site| own(site).calls_per_hour = Some(1),
+        |site| own(site).minutes_per_day = Some(1),
+    ];
+    for change in cases {
+        let mut world = limited(change);
+        let call = world.call("1001", "85550");
+        let owner = world.row(call).owner;
+        world.node_down(owner.0, 1);
+        world.run();
+        assert!(!world.is_live(call), "the carrier gets no second call");
+        let row = spending(&world, payer("1001"));
+        let begun = row.calls_last_hour(TimeMs(world.now));
+        assert_eq!((row.calls, begun, row.day.minutes), (0, 1, 1));
+        restarts_equal(&world);
+    }
+}
+
+#[test]
+fn many_calls_in_one_entry_get_no_more_than_is_left() {
+    let changes: [fn(&mut Site); 4] = [
+        |site| own(site).calls_per_hour = Some(5),
+        |site| own(site).minutes_per_day = Some(5),
+        |site| of_trunk(site, "a").calls = Some(5),
+        |site| extension(site, "1001").calls_out = Some(5),
+    ];
+    for change in changes {
+        let mut world = limited(change);
+        let calls: Vec<Command> = (0..20).map(|n| arrives(&world, n % 6 + 1)).collect();
+        let replies = world.propose_all(&calls);
+        let taken = replies.iter();
+        let taken = taken.filter(|reply| matches!(reply, Reply::Call { .. }));
+        assert_eq!(taken.count(), 5);
+    }
+}
+
+#[test]
+fn passed_on_forwarded_and_added_calls_have_limits() {
+    let mut world = limited(|site| extension(site, "1002").limits.calls_per_hour = Some(0));
+    for extension in ["1001", "1002"] {
+        world.register(extension, "desk", 3_600);
+    }
+    let refused = |world: &World| spending(world, payer("1002")).hits.len();
+    let (call, _, called) = talk(&mut world, "1001", "1002");
+    refer(&mut world, call, called, "85550");
+    let passed_on = refused(&world);
+    assert!(passed_on > 0);
+    let by = Some(Extension::from("1002"));
+    let to = Some("85550".to_string());
+    let added = world.act(Action::Join { call, to, by });
+    let why = format!("{:?}", refusal(&added));
+    assert!(why.contains("a limit for calls outside"), "{why}");
+    let added = refused(&world);
+    assert!(added > passed_on);
+    let legs = world.row(call).legs;
+    assert!(legs.iter().all(|leg| !is_out(&leg.role)));
+    world.leaves(call);
+    let call = world.call("1001", "1002");
+    let leg = world.leg_at(call, "sip:1002@desk");
+    world.observe(call, vec![forwards(leg, &["85550"])]);
+    assert!(refused(&world) > added);
+}
+
+#[test]
+fn callback_counts_for_the_agent_who_makes_it() {
+    for most in [0, 1] {
+        let mut site = site();
+        extension(&mut site, "1002").limits.calls_per_hour = Some(most);
+        let mut world = World::with_site(site);
+        let call = world.call("+4930123456", "4008");
+        let leg = world.caller_leg(call);
+        let key = DtmfDigit::parse('1').expect("a key");
+        world.observe(call, vec![Observation::KeyPressed { leg, key }]);
+        world.run();
+        world.register("1002", "desk", 3_600);
+        world.sign_in("bob");
+        world.run();
+        let row = spending(&world, payer("1002"));
+        let most = usize::try_from(most).expect("a small number");
+        assert_eq!((row.calls > 0, row.hits.is_empty()), (most > 0, most > 0));
+    }
+}
+
+#[test]
+fn emergency_calls_pass_every_limit() {
+    let closed = |site: &mut Site| {
+        site.tariff.numbers = vec![NumberRule::deny("")];
+        own(site).calls_per_hour = Some(0);
+        own(site).minutes_per_day = Some(0);
+        for name in ["a", "b"] {
+            of_trunk(site, name).calls = Some(0);
+        }
+    };
+    let mut world = limited(closed);
+    let usual = world.invite_at(1, "1001", "85550");
+    assert_eq!(refused_with(&usual), Cause::NUMBER_CLOSED);
+    let call = world.call("1001", "112");
+    let leg = world.leg(call, is_out).id;
+    world.answers(call, leg);
+    let mut site = two_trunks(60);
+    closed(&mut site);
+    world.apply_site(site, 1);
+    world.advance(600_000);
+    assert!(world.is_live(call));
+}
+
+#[test]
+fn new_limits_hold_for_talks_under_way() {
+    // The trunk may have counted the talk already.
+    for before in [None, Some(5)] {
+        let mut world = limited(|site| of_trunk(site, "a").calls = before);
+        let call = world.call("1001", "85550");
+        let leg = world.far_leg(call);
+        world.answers(call, leg);
+        world.advance(300_000);
+        let mut site = two_trunks(60);
+        own(&mut site).minutes_per_day = Some(2);
+        of_trunk(&mut site, "a").calls = Some(1);
+        world.apply_site(site, 1);
+        let other = world.invite_at(2, "1002", "85550");
+        assert_eq!(refused_with(&other), Cause::LIMIT);
+        world.advance(100_000);
+        assert!(world.is_live(call));
+        world.advance(20_000);
+        assert!(!world.is_live(call));
+        world.call("1002", "85550");
+    }
+}
+
+#[test]
+fn busy_party_outside_makes_room_for_the_next_one() {
+    let mut world = limited(|site| of_trunk(site, "a").calls = Some(1));
+    world.register("1002", "desk", 3_600);
+    world.phones.insert(A1.into(), Phone::Refuses(486));
+    let call = world.call("1001", "1002");
+    let leg = world.leg_at(call, "sip:1002@desk");
+    world.observe(call, vec![forwards(leg, &["85550", "85551"])]);
+    world.run();
+    let rung = rung(&world, call);
+    assert!(rung.starts_with("sip:5551@"), "{rung}");
+    assert!(hits(&world).is_empty());
+}
+
+#[test]
+fn next_attempt_of_a_call_is_no_further_call() {
+    let mut world = limited(|site| {
+        own(site).calls_per_hour = Some(1);
+        own(site).minutes_per_day = Some(1);
+    });
+    world.phones.insert(A1.into(), Phone::Refuses(503));
+    let call = world.call("1001", "95550");
+    assert_ne!(rung(&world, call), A1);
+    let row = spending(&world, payer("1001"));
+    let begun = row.calls_last_hour(TimeMs(world.now));
+    assert_eq!((row.calls, begun, row.day.minutes), (1, 1, 1));
+    // The next destination says nothing at all.
+    let leg = world.leg(call, is_out).id;
+    world.observe(call, vec![crate::harness::says_nothing(leg)]);
+    assert_ne!(world.leg(call, is_out).id, leg);
+    let row = spending(&world, payer("1001"));
+    assert_eq!((row.calls, row.day.minutes), (1, 1));
+}
+
+/// Something that happens to calls with limits.
+#[derive(Clone, Debug)]
+enum Event {
+    Step(Step),
+    Talk { ms: u64 },
+    Many { calls: u8 },
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        8 => step().prop_map(Event::Step),
+        2 => (1_000..90_000_u64).prop_map(|ms| Event::Talk { ms }),
+        1 => (2..9_u8).prop_map(|calls| Event::Many { calls }),
+    ]
+}
+
+/// The bill of the carriers: when each talk began with its call, was answered, and went on last.
+#[derive(Default)]
+struct Carriers(BTreeMap<LegId, (CallId, TimeMs, TimeMs, TimeMs)>);
+
+impl Carriers {
+    /// Looks at all legs outside; true if at most so many are up or ring over each trunk.
+    fn look(&mut self, world: &World, most: usize) -> bool {
+        world.state(|state| {
+            let mut calls: BTreeMap<String, usize> = BTreeMap::new();
+            for call in state.calls.values() {
+                for leg in call.legs.iter().filter(|leg| is_out(&leg.role)) {
+                    if leg.is_live() && !matches!(leg.want, DesiredLegState::End(_)) {
+                        *calls.entry(format!("{:?}", leg.role)).or_default() += 1;
+                    }
+                    if let Some(answered_at) = leg.answered_at.filter(|_| !leg.late) {
+                        let until = leg.ended_at.unwrap_or(TimeMs(world.now));
+                        let talk = (call.id, leg.started_at, answered_at, until);
+                        self.0.insert(leg.id, talk);
+                    }
+                }
+            }
+            calls.values().all(|count| *count <= most)
+        })
+    }
+
+    fn minutes(&self) -> u64 {
+        let talks = self.0.values();
+        let minutes = talks.map(|(.., from, until)| until.since(*from).div_ceil(60_000).max(1));
+        minutes.sum()
+    }
+
+    fn begun_lately(&self, now: TimeMs) -> usize {
+        let talks = self.0.values();
+        let lately = talks.filter(|(_, begun, ..)| now.since(*begun) < 3_600_000);
+        lately.count()
+    }
+}
+
+proptest! {
+    #![proptest_config(cases(25))]
+
+    #[test]
+    fn never_one_more_than_allowed_whatever_happens(
+        events in prop::collection::vec(event(), 1..100),
+        (calls, per_hour, minutes) in (1..4_u32, 2..12_u32, 2..12_u64),
+    ) {
+        let mut world = limited(|site| {
+            own(site).calls_per_hour = Some(per_hour);
+            own(site).minutes_per_day = Some(minutes);
+            for name in ["a", "b"] {
+                of_trunk(site, name).calls = Some(calls);
+            }
+        });
+        let mut carriers = Carriers::default();
+        let most = |most: u32| usize::try_from(most).unwrap_or(0);
+        for event in &events {
+            match event {
+                Event::Step(step) => play(&mut world, step),
+                Event::Talk { ms } => world.advance(*ms),
+                Event::Many { calls } => {
+                    let calls = (0..*calls).map(|n| arrives(&world, n % 6 + 1));
+                    let calls: Vec<Command> = calls.collect();
+                    world.propose_all(&calls);
+                }
+            }
+            prop_assert!(carriers.look(&world, most(calls)), "calls at once");
+            prop_assert!(carriers.minutes() <= minutes, "{} minutes", carriers.minutes());
+            let begun = carriers.begun_lately(TimeMs(world.now));
+            prop_assert!(begun <= most(per_hour), "{begun} calls within an hour");
+        }
+        restarts_equal(&world);
+    }
+}

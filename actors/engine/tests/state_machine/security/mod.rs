@@ -1,0 +1,10 @@
+//! Access control and fraud limits.
+
+pub(crate) mod access;
+mod bans;
+mod encryption;
+mod forged_calls;
+mod guests;
+mod limits;
+mod tenures;
+mod users;

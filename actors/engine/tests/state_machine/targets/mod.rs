@@ -1,0 +1,3 @@
+//! Targets and canaries.
+
+mod checks;

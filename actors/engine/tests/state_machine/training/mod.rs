@@ -1,0 +1,3 @@
+//! Training calls.
+
+mod calls;

@@ -1,0 +1,7 @@
+//! SIP trunks.
+
+pub(crate) mod channels;
+mod destination;
+mod registration;
+mod routes;
+mod transit;

@@ -1,0 +1,76 @@
+//! Routes per extension and with patterns, crossed with forwarding, transfer, barring and emergency calls.
+
+use strowger_model::call::{Cause, LegRole};
+use strowger_model::command::Reply;
+use strowger_model::ids::CallId;
+use strowger_model::pbx::dial_pattern::DialPattern;
+use strowger_model::site::{NumberRule, RouteSpec, WeightedEntry};
+
+use crate::harness::{World, site};
+use crate::pbx::transfer::{refer, talk};
+
+/// Extension 1001 dials out over its own trunk, which needs a leading 9.
+fn office() -> World {
+    let mut site = site();
+    let trunk = site.trunks.values().next().expect("a trunk").clone();
+    site.trunks.insert("private".into(), trunk);
+    let route = RouteSpec {
+        pattern: DialPattern::parse("X.").ok(),
+        prepend: "9".into(),
+        extensions: ["1001".into()].into(),
+        trunks: vec![WeightedEntry::unweighted("private".into())],
+        ..site.routes[0].clone()
+    };
+    site.routes.insert(0, route);
+    site.tariff.numbers = vec![NumberRule::deny("+44"), NumberRule::deny("9666")];
+    let mut world = World::with_site(site);
+    for extension in ["1001", "1002", "1003"] {
+        world.register(extension, "desk", 3_600);
+    }
+    world
+}
+
+fn sent(world: &World, call: CallId) -> String {
+    match world.row(call).legs.pop().map(|leg| leg.role) {
+        Some(LegRole::Trunk(trunk, number)) => format!("{number}@{trunk}"),
+        other => panic!("no trunk leg: {other:?}"),
+    }
+}
+
+#[test]
+fn the_route_is_that_of_whoever_dials_forwards_or_transfers() {
+    for (by, other, expected) in [
+        ("1001", "1002", "95550123@private"),
+        ("1002", "1001", "5550123@out"),
+    ] {
+        let mut world = office();
+        let call = world.call(by, "05550123");
+        assert_eq!(sent(&world, call), expected);
+        world.leaves(call);
+        let (call, _, called) = talk(&mut world, other, by);
+        refer(&mut world, call, called, "05550123");
+        assert_eq!(sent(&world, call), expected);
+        world.call(by, "*7105550123");
+        let call = world.call(other, by);
+        assert_eq!(sent(&world, call), expected);
+    }
+}
+
+#[test]
+fn barring_applies_with_and_without_the_prepended_digits() {
+    for dialled in ["06660123", "000442079460123"] {
+        assert_eq!(
+            office().invite_at(1, "1001", dialled),
+            Reply::CallRefused(Cause::NUMBER_CLOSED)
+        );
+    }
+}
+
+#[test]
+fn emergency_calls_prefer_the_own_route_and_are_not_rewritten() {
+    for (by, expected) in [("1001", "112@private"), ("1002", "112@out")] {
+        let mut world = office();
+        let call = world.call(by, "0112");
+        assert_eq!(sent(&world, call), expected);
+    }
+}

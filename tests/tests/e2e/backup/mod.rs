@@ -1,0 +1,5 @@
+//! Backup, restore and the archive.
+
+mod archive;
+pub(crate) mod continuous;
+pub(crate) mod snapshot;

@@ -1,0 +1,87 @@
+//! A party of a talk asks a colleague first, with one phone and one line: by a code, and by command.
+
+use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use super::Flow;
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, story, talk};
+use crate::failover::reinvite::hears;
+
+pub(super) fn flows() -> Vec<Flow> {
+    vec![
+        Flow::new("a colleague is asked by a code", by_code),
+        Flow::new("a colleague is asked by command", by_command),
+    ]
+}
+
+/// After the first question the code takes the caller back, and after the second one the phone hangs
+/// up.
+fn by_code(house: &House) {
+    let [caller, called, third] = house.three(["1450", "1451", "1452"]);
+    let [call, own] = talk(&caller, &called, house.at(0));
+    // Keys that are no code are for the other party.
+    call.audio().dial("*15#");
+    eventually(DEADLINE, "the other party gets the keys", || {
+        (own.audio().counts().digits == "*15#").then_some(())
+    });
+    for round in 0..2 {
+        own.audio().dial("*2");
+        hears(&call, MUSIC_HZ, "the caller on hold");
+        own.audio().dial("1452#");
+        let asked = third
+            .incoming(round, DEADLINE)
+            .expect("the colleague is called");
+        asked.answer();
+        hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
+        hears(&call, MUSIC_HZ, "the caller on hold still");
+        if round == 0 {
+            own.audio().dial("*2");
+            asked.ended(DEADLINE).expect("the colleague is let go");
+            assert_eq!(asked.audio().counts().digits, "", "codes are not");
+            hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+        } else {
+            own.hang_up();
+            hear_each_other([(&call, CALLER_HZ), (&asked, LAST_HZ)]);
+            ends(&call, &asked);
+        }
+    }
+    assert_eq!(call.audio().counts().digits, "");
+    let record = house.record("1450", "1451");
+    let question = ["hold 1451 1450", "ring 1452 1451", "consult 1451 1452"];
+    let parts = [
+        &["ring 1451 1450", "talk 1450 1451"][..],
+        &question,
+        &["talk 1450 1451"],
+        &question,
+        &["talk 1450 1452"],
+    ];
+    assert_eq!(story(&record), parts.concat(), "{record:#}");
+    let transfers = record["transfers"].as_array().into_iter().flatten();
+    let told: Vec<_> = transfers.map(|one| &one["status"]).collect();
+    assert_eq!(told, [487, 200], "{record:#}");
+}
+
+/// A program lets the called party ask, takes the caller back, and connects the two in the end.
+fn by_command(house: &House) {
+    let [caller, called, third] = house.three(["1453", "1454", "1455"]);
+    let [call, own] = talk(&caller, &called, house.at(1));
+    let id = house.call_of("1453");
+    for (round, ends_with) in ["reconnect", "complete"].into_iter().enumerate() {
+        house.command(&["call", "transfer", &id, "1455", "--consult"]);
+        let asked = third
+            .incoming(round, DEADLINE)
+            .expect("the colleague is called");
+        hears(&call, MUSIC_HZ, "the caller on hold");
+        asked.answer();
+        hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
+        house.command(&["call", ends_with, &id]);
+        if round == 0 {
+            asked.ended(DEADLINE).expect("the colleague is let go");
+            hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+        } else {
+            own.ended(DEADLINE).expect("the party that asked is let go");
+            hear_each_other([(&call, CALLER_HZ), (&asked, LAST_HZ)]);
+            ends(&asked, &call);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Transfers that fail: the party that was to be passed on is not lost.
+
+use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::phone::{Call, Phase, Policy};
+use strowger_tests::poll::DEADLINE;
+
+use super::Flow;
+use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, outsider, talk};
+use crate::failover::reinvite::{answers, hears};
+
+pub(super) fn flows() -> Vec<Flow> {
+    vec![
+        Flow::new("back from a phone that is dead", back_from_dead_phone),
+        Flow::new("back after each refusal", back_after_each_refusal),
+        Flow::new("back from a party that was asked", back_from_party_asked),
+        Flow::new("given up while it rings", given_up_while_it_rings),
+        Flow::new("back to the agent and to the queue", back_to_the_queue),
+    ]
+}
+
+/// Waits for the outcome that the exchange reports on a transfer, after so many earlier reports.
+fn outcome(own: &Call, before: usize) -> u16 {
+    let told = own.wait(DEADLINE, |view| {
+        let mut new = view.reports.values().skip(before);
+        new.any(|status| *status >= 200)
+    });
+    let told = told.expect("the phone is told how it went").reports;
+    told.into_values().next_back().expect("it was told")
+}
+
+/// The called party tries every kind of number where the caller cannot go, and they talk on.
+fn back_after_each_refusal(house: &House) {
+    let [caller, called, third] = house.three(["1400", "1401", "1402"]);
+    // The only member of the group at 600, who does not answer.
+    let _away = house.phone("1403", FIRST_HZ);
+    let [parked, parks] = talk(&third, &called, house.at(0));
+    assert_eq!(parks.refer("7190"), Some(202));
+    parks.hang_up();
+    hears(&parked, MUSIC_HZ, "the party at the parking place");
+    third.set_policy(Policy::Refuse(603));
+    let [call, own] = talk(&caller, &called, house.at(1));
+    let refusals = [
+        // Declined here, declined outside, a taken parking place, a group in which nobody answers,
+        // an extension without a phone, a number that nobody has, and a party of this talk.
+        ("1402", 486),
+        ("95552001", 486),
+        ("7190", 486),
+        ("600", 480),
+        ("1459", 480),
+        ("1999", 404),
+        ("1400", 482),
+    ];
+    for (number, status) in refusals {
+        let before = own.view().reports.len();
+        assert_eq!(own.refer(number), Some(202), "{number}");
+        if number == "95552001" {
+            house.rings_outside("5552001", 0).hang_up();
+        }
+        assert_eq!(outcome(&own, before), status, "{number}");
+        hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+    }
+    // A party that has just tried to pass the caller on would be called back if it hung up.
+    ends(&call, &own);
+    parked.hang_up();
+    let record = house.record("1400", "1401");
+    let transfers = record["transfers"].as_array().into_iter().flatten();
+    let told: Vec<_> = transfers.map(|one| &one["status"]).collect();
+    assert_eq!(told, refusals.map(|(_, status)| status), "{record:#}");
+}
+
+/// The called party passes the caller on and hangs up. The colleague's phone has lost its power, so
+/// that the first phone rings again.
+fn back_from_dead_phone(house: &House) {
+    let [caller, called, third] = house.three(["1404", "1405", "1406"]);
+    let [call, own] = talk(&caller, &called, house.at(2));
+    third.set_policy(Policy::Silent);
+    answers(&called);
+    assert_eq!(own.refer("1406"), Some(202));
+    own.hang_up();
+    hears(&call, MUSIC_HZ, "the caller");
+    let back = called.incoming(1, DEADLINE);
+    let back = back.expect("the phone rings that passed the caller on");
+    let invite = back.peer_message();
+    let shown = invite.header("From").unwrap_or_default();
+    assert!(shown.contains("Back: 1404"), "{shown}");
+    hear_each_other([(&call, CALLER_HZ), (&back, FIRST_HZ)]);
+    ends(&back, &call);
+    let record = house.record("1404", "1405");
+    assert_eq!(record["transfers"][0]["status"], 480, "{record:#}");
+}
+
+/// An agent passes a customer on to an extension without a phone, and hangs up. The customer comes
+/// back to the agent, who declines, and then to the queue.
+fn back_to_the_queue(house: &House) {
+    let agent = house.phone("1448", FIRST_HZ);
+    let customer = outsider("5551448");
+    let call = customer.call(house.at(1), "4190");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let own = agent
+        .incoming(0, DEADLINE)
+        .expect("the customer is offered");
+    own.answer();
+    hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+    assert_eq!(own.refer("1459"), Some(202));
+    own.hang_up();
+    let back = agent
+        .incoming(1, DEADLINE)
+        .expect("the agent's phone rings");
+    back.hang_up();
+    let offer = agent
+        .incoming(2, DEADLINE)
+        .expect("the queue offers the customer");
+    offer.answer();
+    hear_each_other([(&call, CALLER_HZ), (&offer, FIRST_HZ)]);
+    ends(&offer, &call);
+}
+
+/// The called party connects the caller with a colleague whose phone still rings, and who declines.
+fn back_from_party_asked(house: &House) {
+    let [caller, called, third] = house.three(["1407", "1408", "1409"]);
+    let [call, own] = talk(&caller, &called, house.at(3));
+    assert_eq!(own.hold(), Some(200));
+    let consult = called.call(house.at(3), "1409");
+    consult
+        .wait(DEADLINE, |view| view.phase == Phase::Ringing)
+        .expect("it rings");
+    assert_eq!(own.refer_to(&consult), Some(202));
+    consult.ended(DEADLINE).expect("the other call is over");
+    let rings = third
+        .incoming(0, DEADLINE)
+        .expect("it rings on for the caller");
+    rings.hang_up();
+    assert_eq!(outcome(&own, 0), 486);
+    assert_eq!(own.resume(), Some(200));
+    hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+    ends(&call, &own);
+}
+
+/// The caller changes the session while the colleague's phone rings, hears on, and hangs up.
+fn given_up_while_it_rings(house: &House) {
+    let [caller, called, third] = house.three(["1410", "1411", "1412"]);
+    let [call, own] = talk(&caller, &called, house.at(5));
+    assert_eq!(own.refer("1412"), Some(202));
+    let rings = third.incoming(0, DEADLINE).expect("it rings there");
+    assert_eq!((call.hold(), call.resume()), (Some(200), Some(200)));
+    call.audio().forget();
+    hears(&call, MUSIC_HZ, "the caller after a hold");
+    ends(&call, &rings);
+    own.ended(DEADLINE).expect("the phone is let go that asked");
+    let record = house.record("1410", "1411");
+    assert_eq!(record["transfers"][0]["status"], 487, "{record:#}");
+    assert_eq!(record["disposition"], "answered", "{record:#}");
+}

@@ -1,0 +1,218 @@
+//! Services of RFC 5359 besides transfers.
+
+use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::phone::lamp::Light;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use super::Flow;
+use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, story, talk};
+use crate::failover::reinvite::hears;
+
+pub(super) fn flows() -> Vec<Flow> {
+    vec![
+        Flow::new("forwarded by the exchange", forwarded_by_the_exchange),
+        Flow::new("found in turn", found_in_turn),
+        Flow::new("forwarded by the phone", forwarded_by_the_phone),
+        Flow::new("all calls forwarded, then none wanted", all_forwarded),
+        Flow::new("picked up by a colleague", picked_up),
+        Flow::new("called again when the talk is over", called_again),
+        Flow::new("begun by a program", begun_by_program),
+        Flow::new("a word with a colleague, and back", consultation_hold),
+        Flow::new("both sides hold", both_hold),
+        Flow::new("a second call during a talk", call_waiting),
+        Flow::new("an extension that may not call outside", outgoing_screening),
+    ]
+}
+
+/// §2.2: the called party holds the caller, asks a colleague, and goes on with the caller.
+fn consultation_hold(house: &House) {
+    let [caller, called, third] = house.three(["1420", "1421", "1422"]);
+    let [call, own] = talk(&caller, &called, house.at(0));
+    assert_eq!(own.hold(), Some(200));
+    hears(&call, MUSIC_HZ, "the caller on hold");
+    let [consult, asked] = talk(&called, &third, house.at(1));
+    ends(&consult, &asked);
+    call.audio().forget();
+    hears(&call, MUSIC_HZ, "the caller is on hold still");
+    assert_eq!(own.resume(), Some(200));
+    hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+    ends(&call, &own);
+    let parts = [
+        "ring 1421 1420",
+        "talk 1420 1421",
+        "hold 1421 1420",
+        "talk 1420 1421",
+    ];
+    assert_eq!(story(&house.record("1420", "1421")), parts);
+}
+
+/// §2.1 and §2.3: the side that resumes first hears music until the other one resumes.
+fn both_hold(house: &House) {
+    let caller = house.phone("1424", CALLER_HZ);
+    let called = house.phone("1425", FIRST_HZ);
+    let [call, other] = talk(&caller, &called, house.at(2));
+    assert_eq!(call.hold(), Some(200));
+    hears(&other, MUSIC_HZ, "the called party on hold");
+    assert_eq!(other.hold(), Some(200));
+    assert_eq!(call.resume(), Some(200));
+    hears(&call, MUSIC_HZ, "the caller on hold");
+    assert_eq!(other.resume(), Some(200));
+    hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
+    ends(&other, &call);
+}
+
+/// Call waiting: another caller rings during a talk, and the called party talks with both in turn.
+fn call_waiting(house: &House) {
+    let [caller, called, other] = house.three(["1426", "1427", "1428"]);
+    let [call, own] = talk(&caller, &called, house.at(2));
+    let second = other.call(house.at(3), "1427");
+    let rings = called
+        .incoming(1, DEADLINE)
+        .expect("it rings beside the talk");
+    assert_eq!(own.hold(), Some(200));
+    rings.answer();
+    assert!(second.answered(DEADLINE), "{:?}", second.view());
+    hear_each_other([(&second, LAST_HZ), (&rings, FIRST_HZ)]);
+    hears(&call, MUSIC_HZ, "the first caller on hold");
+    ends(&second, &rings);
+    assert_eq!(own.resume(), Some(200));
+    hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+    ends(&call, &own);
+}
+
+/// A call to this number is taken up by another phone, which is told why it came.
+fn goes_on_to(caller: &Phone, (to, reason): (&Phone, &str), house: &House, dialled: &str) {
+    let call = caller.call(house.at(3), dialled);
+    let taken = to.incoming(0, DEADLINE);
+    let taken = taken.unwrap_or_else(|| panic!("{reason}: {:?}", call.view()));
+    taken.answer();
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
+    let invite = taken.peer_message();
+    let told = invite.header("Diversion").unwrap_or_default();
+    let by = format!("sip:{dialled}@");
+    assert!(told.contains(&by) && told.contains(reason), "{told:?}");
+    ends(&call, &taken);
+}
+
+/// §2.8 and §2.9: to one colleague if the phone is busy, to another if nobody answers, and to a
+/// third while there is no phone.
+fn forwarded_by_the_exchange(house: &House) {
+    let caller = house.phone("1430", CALLER_HZ);
+    let called = house.phone("1431", FIRST_HZ);
+    let [busy, late, gone] = ["1432", "1433", "1434"].map(|to| house.phone(to, LAST_HZ));
+    let forward = ["extension", "forward", "1431", "--after-s", "2"];
+    let to = ["--busy", "1432", "--no-answer", "1433"];
+    house.command(&[&forward[..], &to, &["--unreachable", "1434"]].concat());
+
+    called.set_policy(Policy::Refuse(486));
+    goes_on_to(&caller, (&busy, "user-busy"), house, "1431");
+    called.set_policy(Policy::Ring);
+    goes_on_to(&caller, (&late, "no-answer"), house, "1431");
+    let rang = called.incoming(1, DEADLINE).expect("it rang here first");
+    rang.ended(DEADLINE).expect("for two seconds");
+    // At the server where it registered: elsewhere this would only be a check of that server.
+    assert_eq!(called.register(house.at(1431), 0), Some(200));
+    goes_on_to(&caller, (&gone, "unavailable"), house, "1431");
+}
+
+/// §2.7, set at the phone: it answers 302. The caller never sees that.
+fn forwarded_by_the_phone(house: &House) {
+    let [caller, called, third] = house.three(["1436", "1437", "1438"]);
+    called.set_policy(Policy::Moved("1438"));
+    goes_on_to(&caller, (&third, "deflection"), house, "1437");
+}
+
+/// §2.7, set at the exchange, and §2.13: the extension takes nobody's calls.
+fn all_forwarded(house: &House) {
+    let [caller, called, third] = house.three(["1467", "1468", "1469"]);
+    house.command(&["extension", "forward", "1468", "--always", "1469"]);
+    goes_on_to(&caller, (&third, "unconditional"), house, "1468");
+    house.command(&["extension", "forward", "1468", "--none"]);
+    house.command(&["extension", "dnd", "1468", "on"]);
+    let refused = caller.call(house.at(0), "1468").ended(DEADLINE);
+    assert_eq!(refused.and_then(|view| view.status), Some(486));
+    assert!(called.calls().is_empty(), "it rang all the same");
+}
+
+/// §2.12: two phones ring in turn, until one answers.
+fn found_in_turn(house: &House) {
+    let [caller, first, second] = house.three(["1472", "1470", "1471"]);
+    let call = caller.call(house.at(1), "601");
+    let rang = first.incoming(0, DEADLINE).expect("the first one rings");
+    rang.ended(DEADLINE).expect("for two seconds");
+    let taken = second.incoming(0, DEADLINE).expect("then the second one");
+    taken.answer();
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
+    ends(&call, &taken);
+}
+
+/// §2.16: a call rings at one phone and is answered at another.
+fn picked_up(house: &House) {
+    let [caller, called, colleague] = house.three(["1473", "1474", "1475"]);
+    let call = caller.call(house.at(2), "1474");
+    let rings = called.incoming(0, DEADLINE).expect("it rings there");
+    // It is refused until the call has rung for a second.
+    let taken = eventually(DEADLINE, "the call is picked up", || {
+        let taken = colleague.call(house.at(3), "*81474");
+        taken.answered(DEADLINE).then_some(taken)
+    });
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
+    rings
+        .ended(DEADLINE)
+        .expect("the first phone stops ringing");
+    ends(&taken, &call);
+}
+
+/// §2.17: the called party is busy. The caller's phone is told when that talk is over, and calls
+/// again.
+fn called_again(house: &House) {
+    let [caller, called, other] = house.three(["1476", "1477", "1478"]);
+    let [call, own] = talk(&other, &called, house.at(4));
+    called.set_policy(Policy::Refuse(486));
+    let busy = caller.call(house.at(5), "1477").ended(DEADLINE);
+    assert_eq!(busy.and_then(|view| view.status), Some(486));
+    let mut lamp = house.lamp("1476");
+    assert_eq!(lamp.subscribe("1477", "dialog", 600).status(), Some(200));
+    lamp.shows(Light::Talks, DEADLINE)
+        .expect("it is told of the talk");
+    ends(&call, &own);
+    lamp.shows(Light::Free, DEADLINE).expect("and of its end");
+    assert_eq!(lamp.renew(0).status(), Some(200));
+    called.set_policy(Policy::Ring);
+    let [call, own] = talk(&caller, &called, house.at(5));
+    ends(&call, &own);
+}
+
+/// §2.18: a program has a phone rung, and then the other side.
+fn begun_by_program(house: &House) {
+    let caller = house.phone("1479", CALLER_HZ);
+    let called = house.phone("1480", FIRST_HZ);
+    house.command(&["call", "dial", "1479", "1480"]);
+    let own = caller.incoming(0, DEADLINE).expect("the phone rings first");
+    own.answer();
+    let rings = called.incoming(0, DEADLINE).expect("then the other side");
+    rings.answer();
+    hear_each_other([(&own, CALLER_HZ), (&rings, FIRST_HZ)]);
+    ends(&rings, &own);
+}
+
+/// §2.14: neither by dialling nor by passing somebody on.
+fn outgoing_screening(house: &House) {
+    let barred = house.phone("1460", CALLER_HZ);
+    let colleague = house.phone("1439", FIRST_HZ);
+    let refused = barred.call(house.at(4), "95552002").ended(DEADLINE);
+    let refused = refused.expect("it is refused");
+    assert_eq!(refused.status, Some(403), "{refused:?}");
+    let [call, other] = talk(&barred, &colleague, house.at(5));
+    assert_eq!(call.refer("95552002"), Some(202));
+    call.wait(DEADLINE, |view| {
+        view.reports.values().next_back() == Some(&403)
+    })
+    .expect("the phone is told that it may not");
+    hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
+    ends(&other, &call);
+}

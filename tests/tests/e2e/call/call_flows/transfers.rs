@@ -1,0 +1,392 @@
+//! A customer who came through a queue is passed on: without a word, while it rings at the party
+//! that the agent asks first, and after a word; to a colleague, a queue, a number outside, and a
+//! parking place. Each case is played twice: either side ends the talk.
+//!
+//! Every case looks at the sound, at the parts of the call in its record, and at the talk time of
+//! the agents.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_tests::cluster::MUSIC_HZ;
+use strowger_tests::phone::{Call, Phase, Phone, View};
+use strowger_tests::poll::DEADLINE;
+
+use super::Flow;
+use super::house::{
+    CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, outsider, story, talk,
+};
+use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PLACE, QUEUE};
+use crate::failover::reinvite::{answers, hears};
+
+/// The numbers of customers, and those outside to which they go, begin like this.
+const CUSTOMER: &str = "5551";
+const OUTSIDE: &str = "5550";
+/// How much an agent's talk time may differ from the phone's, since it is counted from commit to
+/// commit. Customers who end the talk stay with the third party for three seconds at least.
+const NEAR_MS: u64 = 2_000;
+
+/// When the agent passes the customer on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum How {
+    /// Without a word.
+    Blind,
+    /// While it still rings at the party that the agent asks.
+    Rings,
+    /// After a word with that party.
+    Asked,
+}
+
+/// Where the customer goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum To {
+    Colleague,
+    Queue,
+    Outside,
+    /// A parking place. No phone rings there, so a ring group takes its part in [`How::Rings`]; for
+    /// [`How::Asked`] somebody is parked there before.
+    Place,
+}
+
+/// One case.
+#[derive(Clone, Copy, Debug)]
+struct Case {
+    number: usize,
+    how: How,
+    to: To,
+    /// The customer hangs up in the end, and the agent's phone waits until it is let go. Otherwise
+    /// the third party hangs up, and the agent's phone does as soon as the exchange agrees.
+    customer_ends: bool,
+}
+
+/// The phones of a case.
+struct Phones {
+    agent: Phone,
+    colleague: Phone,
+    /// The other member of the ring group.
+    neighbour: Option<Phone>,
+}
+
+/// All cases.
+pub(super) fn flows() -> Vec<Flow> {
+    let mut cases = Vec::new();
+    for how in [How::Blind, How::Rings, How::Asked] {
+        for to in [To::Colleague, To::Queue, To::Outside, To::Place] {
+            for customer_ends in [true, false] {
+                cases.push(Case {
+                    number: cases.len(),
+                    how,
+                    to,
+                    customer_ends,
+                });
+            }
+        }
+    }
+    assert_eq!(cases.len(), CASES, "the site has numbers for each case");
+    let flow = |case: Case| Flow::new(&case.name(), move |house| case.play(house));
+    cases.into_iter().map(flow).collect()
+}
+
+impl Case {
+    fn name(self) -> String {
+        let to = match (self.to, self.how) {
+            (To::Colleague, _) => "a colleague",
+            (To::Queue, _) => "a queue",
+            (To::Outside, _) => "a number outside",
+            (To::Place, How::Blind) => "a parking place",
+            (To::Place, How::Rings) => "a ring group",
+            (To::Place, How::Asked) => "a parked party",
+        };
+        let how = match self.how {
+            How::Blind => "without a word",
+            How::Rings => "while it rings",
+            How::Asked => "after a word",
+        };
+        let ends = if self.customer_ends {
+            "the customer"
+        } else {
+            "the other"
+        };
+        format!("passed on to {to} {how}, {ends} ends")
+    }
+
+    /// The number or name of this case that begins like this.
+    fn own(self, begin: &str) -> String {
+        format!("{begin}{:02}", self.number)
+    }
+
+    /// The number that the agent dials.
+    fn dialled(self) -> String {
+        match (self.to, self.how) {
+            (To::Colleague, _) => self.own(COLLEAGUE),
+            (To::Queue, _) => self.own(OTHER_QUEUE),
+            (To::Outside, _) => format!("9{}", self.own(OUTSIDE)),
+            (To::Place, How::Rings) => self.own(GROUP),
+            (To::Place, How::Blind | How::Asked) => self.own(PLACE),
+        }
+    }
+
+    /// The party with which the customer talks in the end, as records name it.
+    fn third(self) -> String {
+        match self.to {
+            To::Colleague | To::Place => self.own(COLLEAGUE),
+            To::Queue => self.own("b"),
+            To::Outside => self.own(OUTSIDE),
+        }
+    }
+
+    /// True if the customer goes over to the call in which the agent asked: that one belongs to a
+    /// queue, whose agent stays there.
+    fn goes_over(self) -> bool {
+        (self.how, self.to) == (How::Asked, To::Queue)
+    }
+
+    fn play(self, house: &House) {
+        let is_group = (self.how, self.to) == (How::Rings, To::Place);
+        let phones = Phones {
+            agent: house.phone(&self.own(AGENT), FIRST_HZ),
+            colleague: house.phone(&self.own(COLLEAGUE), LAST_HZ),
+            neighbour: is_group.then(|| house.phone(&self.own(NEIGHBOUR), LAST_HZ)),
+        };
+        let is_asked_there = (self.how, self.to) == (How::Asked, To::Place);
+        let parked = is_asked_there.then(|| self.park(house, &phones));
+        let before = phones.agent.calls().len();
+        answers(&phones.agent);
+        let customer = outsider(&self.own(CUSTOMER));
+        let call = customer.call(house.at(self.number), &self.own(QUEUE));
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        let own = phones.agent.incoming(before, DEADLINE);
+        let own = own.expect("the customer is offered to the agent");
+        let invite = own.peer_message();
+        let asks = invite.header("Call-Info").unwrap_or_default();
+        assert!(asks.contains("answer-after=0"), "auto_answer: {asks:?}");
+        hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
+
+        let (agreed_at, third) = self.pass_on(house, &phones, [&call, &own], parked);
+        hear_each_other([(&call, CALLER_HZ), (&third, LAST_HZ)]);
+        if self.customer_ends {
+            own.wait(DEADLINE, |view| {
+                view.reports.values().next_back() == Some(&200)
+            })
+            .expect("the agent's phone is told that it went well");
+        }
+        let left = own.ended(DEADLINE).expect("the agent's phone is let go");
+        if self.customer_ends {
+            ends(&call, &third);
+        } else {
+            ends(&third, &call);
+        }
+        let answered_at = left.answered.expect("the agent answered");
+        self.check(house, agreed_at - answered_at);
+    }
+
+    /// The colleague calls the agent, who parks the call. Returns the colleague's end.
+    fn park(self, house: &House, phones: &Phones) -> Call {
+        let [waits, own] = talk(&phones.colleague, &phones.agent, house.at(self.number + 1));
+        assert_eq!(own.refer(&self.own(PLACE)), Some(202));
+        own.hang_up();
+        hears(&waits, MUSIC_HZ, "the party that is parked first");
+        waits
+    }
+
+    /// The call that rings where the customer goes, after so many others there.
+    fn rings(self, house: &House, phones: &Phones, after: usize) -> Call {
+        if let Some(neighbour) = &phones.neighbour {
+            let rings = neighbour.incoming(after, DEADLINE);
+            rings.expect("the whole group rings");
+        }
+        match self.to {
+            To::Outside => house.rings_outside(&self.own(OUTSIDE), after),
+            To::Colleague | To::Queue | To::Place => {
+                let rings = phones.colleague.incoming(after, DEADLINE);
+                rings.unwrap_or_else(|| {
+                    let calls = phones.agent.calls();
+                    let views: Vec<View> = calls.iter().map(Call::view).collect();
+                    panic!(
+                        "{} rings {after} times; the agent: {views:?}",
+                        self.dialled()
+                    )
+                })
+            }
+        }
+    }
+
+    /// The agent passes the customer on. Returns when the exchange agreed, and the end of the third
+    /// party.
+    fn pass_on(
+        self,
+        house: &House,
+        phones: &Phones,
+        [call, own]: [&Call; 2],
+        parked: Option<Call>,
+    ) -> (Instant, Call) {
+        let agreed = |status: Option<u16>| {
+            assert_eq!(status, Some(202), "{:?}", own.view());
+            let at = Instant::now();
+            if !self.customer_ends {
+                own.hang_up();
+            }
+            at
+        };
+        let to = self.dialled();
+        let answered = |after: usize| {
+            let third = self.rings(house, phones, after);
+            third.answer();
+            third
+        };
+        if self.how == How::Blind {
+            let at = agreed(own.refer(&to));
+            if self.to != To::Place {
+                return (at, answered(0));
+            }
+            hears(call, MUSIC_HZ, "the customer who is parked");
+            let third = phones.colleague.call(house.at(self.number + 2), &to);
+            assert!(third.answered(DEADLINE), "{:?}", third.view());
+            return (at, third);
+        }
+        assert_eq!(own.hold(), Some(200));
+        hears(call, MUSIC_HZ, "the customer on hold");
+        // Where it rings, half of the cases have both calls at one node.
+        let is_beside = self.how == How::Rings && self.customer_ends;
+        let place = self.number + if is_beside { 0 } else { 2 };
+        let consult = phones.agent.call(house.at(place), &to);
+        let (at, third) = if self.how == How::Rings {
+            let first = self.rings(house, phones, 0);
+            consult
+                .wait(DEADLINE, |view| view.phase != Phase::Calling)
+                .expect("the agent hears it ring");
+            let at = agreed(own.refer_to(&consult));
+            if self.to != To::Queue && house.is_one_node(self.number, place) {
+                consult
+                    .ended(DEADLINE)
+                    .expect("the agent's other call is over");
+                assert_eq!(first.view().phase, Phase::Ringing, "it rings on");
+                first.answer();
+                (at, first)
+            } else {
+                first
+                    .ended(DEADLINE)
+                    .expect("it rings for the agent no more");
+                (at, answered(1))
+            }
+        } else {
+            let third = parked.unwrap_or_else(|| answered(0));
+            assert!(consult.answered(DEADLINE), "{:?}", consult.view());
+            hear_each_other([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
+            (agreed(own.refer_to(&consult)), third)
+        };
+        consult
+            .ended(DEADLINE)
+            .expect("the agent's other call is over");
+        for rang in phones.neighbour.iter().flat_map(Phone::calls) {
+            rang.ended(DEADLINE).expect("the group stops ringing");
+        }
+        (at, third)
+    }
+
+    /// The parts of the customer's call up to the transfer.
+    fn before(self) -> Vec<String> {
+        let (customer, agent) = (self.own(CUSTOMER), self.own("a"));
+        let mut parts = vec![
+            format!("queue {customer} {}", self.own("q")),
+            format!("ring {agent} {customer}"),
+            format!("talk {customer} {agent}"),
+        ];
+        if self.how != How::Blind {
+            parts.push(format!("hold {agent} {customer}"));
+        }
+        parts
+    }
+
+    /// Those after it.
+    fn after(self) -> Vec<String> {
+        let (customer, third) = (self.own(CUSTOMER), self.third());
+        let ring = |party: &str| format!("ring {party} {customer}");
+        let mut parts = match (self.how, self.to) {
+            (How::Asked, _) => Vec::new(),
+            (How::Blind, To::Place) => vec![format!("park {customer} -")],
+            (How::Rings, To::Place) => vec![ring(&third), ring(&self.own(NEIGHBOUR))],
+            (_, To::Queue) => vec![format!("queue {customer} {}", self.own("t")), ring(&third)],
+            (_, To::Colleague | To::Outside) => vec![ring(&third)],
+        };
+        parts.push(format!("talk {customer} {}", self.receiver()));
+        parts
+    }
+
+    /// The third party after the transfer: a signed-in colleague takes the call as an agent.
+    fn receiver(self) -> String {
+        match self.to {
+            To::Outside => self.third(),
+            To::Colleague | To::Place | To::Queue => self.own("b"),
+        }
+    }
+
+    /// The record of the call in which the agent asked.
+    fn consult(self, house: &House) -> Option<Value> {
+        let extension = self.own(AGENT);
+        match (self.how, self.to) {
+            (How::Blind, _) => None,
+            // The agent has taken up a call that the colleague had begun.
+            (How::Asked, To::Place) => Some(house.record(&self.own(COLLEAGUE), &extension)),
+            _ => Some(house.record(&extension, &self.dialled())),
+        }
+    }
+
+    /// Checks the records, and that each agent's talk time is the agent's own part. The first agent
+    /// has talked for so long.
+    fn check(self, house: &House, talked: Duration) {
+        let (agent, extension) = (self.own("a"), self.own(AGENT));
+        let record = house.record(&self.own(CUSTOMER), &self.own(QUEUE));
+        let transfer = &record["transfers"][0];
+        assert_eq!(record["disposition"], "answered", "{record:#}");
+        assert_eq!(transfer["by"], extension, "{record:#}");
+        assert_eq!(transfer["status"], 200, "{record:#}");
+        let consult = self.consult(house);
+        if let Some(consult) = &consult {
+            assert_eq!(transfer["consult"], consult["call"], "{consult:#}");
+        }
+        let passed_on = &record["segments"][self.before().len() - 1];
+        assert_eq!(passed_on["ended_by"], agent, "{record:#}");
+        let whole = record["talk_ms"].as_u64().expect("a talk is recorded");
+        let ms = |value: &Value| value.as_u64().unwrap_or_default();
+        let (own, others, last) = match &consult {
+            Some(consult) if self.goes_over() => {
+                assert_eq!(record["joined"], consult["call"], "{record:#}");
+                assert_eq!(story(&record), self.before(), "{record:#}");
+                let queue = self.own("t");
+                let third = self.third();
+                let parts = [
+                    format!("queue {extension} {queue}"),
+                    format!("ring {third} {extension}"),
+                    format!("talk {extension} {third}"),
+                    format!("talk {} {third}", self.own(CUSTOMER)),
+                ];
+                assert_eq!(story(consult), parts, "{consult:#}");
+                (whole, ms(&consult["talk_ms"]), consult)
+            }
+            _ => {
+                let joined = consult.as_ref().map(|consult| &consult["joined"]);
+                assert!(joined.is_none_or(|joined| *joined == record["call"]));
+                let parts = [self.before(), self.after()].concat();
+                assert_eq!(story(&record), parts, "{record:#}");
+                let own = ms(&transfer["talk_ms"]);
+                (own, whole - own, &record)
+            }
+        };
+        let parts = last["segments"].as_array().expect("a call has parts");
+        let ended_by = if self.customer_ends {
+            self.own(CUSTOMER)
+        } else {
+            self.receiver()
+        };
+        let last = parts.last().expect("the customer talked");
+        assert_eq!(last["ended_by"], ended_by, "{last:#}");
+
+        assert_eq!(house.talk_ms(&agent), own, "{record:#}");
+        let talked = u64::try_from(talked.as_millis()).expect("not long");
+        assert!(own.abs_diff(talked) < NEAR_MS, "{own} ms, not {talked} ms");
+        if self.to != To::Outside {
+            assert_eq!(house.talk_ms(&self.receiver()), others, "{record:#}");
+        }
+    }
+}

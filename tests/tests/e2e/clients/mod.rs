@@ -1,0 +1,3 @@
+//! Outsourcing clients.
+
+mod administration;

@@ -1,0 +1,116 @@
+//! A node whose copy of the state differs is found and fenced off; the others go on.
+
+use std::path::Path;
+
+use rocksdb::{DB, IteratorMode, Options};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::programs;
+
+/// The key of the queue's figures, without group and table: tenant, kind, name.
+const FIGURES: &[u8] = b"demo\0queue\0main\0";
+
+/// Adds one caller to the stored figures of the queue, with a valid checksum: the effect of a
+/// bit flipped in memory before the row is written.
+fn tamper(store: &Path) {
+    let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
+    let db = DB::open_cf(&Options::default(), store, families).expect("the node is gone");
+    let state = db.cf_handle("state").expect("family");
+    let rows = db.iterator_cf(state, IteratorMode::Start);
+    let (key, sealed) = rows
+        .map(|row| row.expect("readable"))
+        .find(|(key, _)| key.ends_with(FIGURES))
+        .expect("the queue has figures");
+    let mut value = sealed[..sealed.len() - 8].to_vec();
+    // The field's name with its length, then the number of callers who entered.
+    let name = b"\xa7entered";
+    let found = value.windows(name.len()).position(|part| part == name);
+    let entered = found.expect("figures count callers who entered") + name.len();
+    assert_eq!(value[entered], 1, "one caller so far");
+    value[entered] += 1;
+    crate::cluster::damage::forge(&db, "state", &key, &value);
+}
+
+fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
+    let call = caller.call(cluster.service(service), "4008");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.hang_up();
+    call.ended(DEADLINE).expect("the call ends");
+}
+
+#[test]
+fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
+    let mut cluster = Cluster::start("basic.toml");
+    let caller = Phone::new(
+        "127.0.0.76".parse().expect("an address"),
+        "5550001",
+        "",
+        440,
+    );
+    call_4008(&cluster, &caller, 0);
+    let wrong = cluster.leader() % 3 + 1;
+    eventually(DEADLINE, "the caller is counted everywhere", || {
+        let figures = cluster.api(wrong).list("/v1/figures")?;
+        (figures.first()?["abandoned"] == 1).then_some(())
+    });
+    cluster.end(wrong);
+    tamper(&cluster.dir().join(format!("n{wrong}/data/store")));
+    cluster.restart(wrong);
+    let broken = eventually(DEADLINE, "the check of every second notices", || {
+        cluster
+            .api(wrong)
+            .metric("strowger_invariant_breaches_total", &[])
+            .filter(|breaches| *breaches > 0.5)
+    });
+    println!("node {wrong}: {broken} checks found a broken invariant");
+
+    // Another call changes the row again, so that the difference appears in the hash.
+    call_4008(&cluster, &caller, 0);
+    let other = cluster.api(wrong % 3 + 1);
+    let alarm = eventually(DEADLINE, "the others raise the alarm", || {
+        let overview = other.get("/v1/overview").ok()?.json;
+        let alarms = overview["alarms"].as_array()?.clone();
+        alarms.into_iter().find(|alarm| alarm["code"] == "SW0403")
+    });
+    println!("{alarm}");
+    assert!(
+        alarm["what"]
+            .as_str()
+            .is_some_and(|what| what.contains(&format!("node_{wrong}"))),
+        "{alarm}"
+    );
+    eventually(
+        DEADLINE,
+        "its process has ended and its addresses have moved",
+        || {
+            let nodes = other.list("/v1/nodes")?;
+            let id = format!("node_{wrong}");
+            let node = nodes.iter().find(|node| node["id"] == id.as_str())?;
+            let held = node["service_addresses"].as_array().map_or(0, Vec::len);
+            (node["state"] == "down" && held == 0).then_some(())
+        },
+    );
+    for service in 0..cluster.sip().len() {
+        call_4008(&cluster, &caller, service);
+    }
+    println!("calls at all six addresses go on");
+
+    let file = cluster.dir().join(format!("n{wrong}/node.toml"));
+    let (code, said) = eventually(DEADLINE, "its data has been let go", || {
+        let mut command = programs::strowgerd();
+        let again = command.arg("run").arg("--config").arg(&file).output();
+        let again = again.expect("the program can be started");
+        let said = String::from_utf8_lossy(&again.stderr).into_owned();
+        // Its connections close before its process has ended.
+        (!said.contains("SW0420")).then_some((again.status.code(), said))
+    });
+    assert_eq!(code, Some(1), "{said}");
+    assert!(said.contains("SW0403"), "{said}");
+    println!("started again: {said}");
+
+    crate::cluster::repair::repair(&mut cluster, wrong);
+    call_4008(&cluster, &caller, 0);
+    crate::cluster::repair::assert_consistent(&cluster);
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

@@ -1,0 +1,18 @@
+//! Nodes, consensus, clocks and storage.
+
+mod builds;
+mod ca_rotation;
+mod clock_leap;
+pub(crate) mod damage;
+mod disks;
+mod divergence;
+mod doctor;
+mod low_disk;
+mod partitions;
+mod quarantine;
+pub(crate) mod quorum_loss;
+mod recover;
+mod repair;
+mod witness;
+pub(crate) mod wrong_clock;
+mod zones;

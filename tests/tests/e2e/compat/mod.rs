@@ -1,0 +1,5 @@
+//! Compatibility with released versions.
+
+mod interface;
+mod releases;
+mod upgrade;

@@ -1,0 +1,4 @@
+//! The terminal console.
+
+mod screens;
+mod tasks;

@@ -1,0 +1,8 @@
+//! Digital channels.
+
+mod attachments;
+mod chat;
+mod connector_api;
+pub(crate) mod email;
+mod rest;
+pub(crate) mod sms;

@@ -1,0 +1,174 @@
+//! SMS against npm's `smpp` and Kannel.
+
+mod gateways;
+mod smpp;
+mod twilio;
+
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::{Value, json};
+use strowger_tests::api::Api;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::programs;
+
+/// A counterpart, which is killed with the test.
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// `tests/fixtures/smsc.mjs`.
+pub(crate) struct Smsc {
+    pub(crate) port: String,
+    control: Api,
+    _process: Process,
+}
+
+impl Smsc {
+    pub(crate) fn start(module: &str) -> Self {
+        let mut node = Command::new("node");
+        node.arg(programs::fixture("fixtures/smsc.mjs")).arg(module);
+        let mut process = Process(
+            node.stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .expect("Node is installed"),
+        );
+        let mut line = String::new();
+        BufReader::new(process.0.stdout.take().expect("piped"))
+            .read_line(&mut line)
+            .expect("it starts");
+        let (port, control) = line.trim().split_once(' ').expect("two ports");
+        Self {
+            port: port.to_owned(),
+            control: Api::new(&format!("http://127.0.0.1:{control}"), ""),
+            _process: process,
+        }
+    }
+
+    /// True if the PDU was acknowledged.
+    pub(crate) fn offer(&self, user: &str, from: &str, mut pdu: Value) -> bool {
+        (pdu["user"], pdu["from"]) = (json!(user), json!(from.trim_start_matches('+')));
+        self.control
+            .post("/deliver", &pdu)
+            .is_ok_and(|response| response.json == 0)
+    }
+
+    fn deliver(&self, user: &str, from: &str, pdu: Value) {
+        eventually(DEADLINE, "the PDU is acknowledged", || {
+            self.offer(user, from, pdu.clone()).then_some(())
+        });
+    }
+
+    /// Sets the next responses for a recipient. The last one repeats, and 0 accepts.
+    fn script(&self, to: &str, responses: &Value) {
+        self.control
+            .post("/script", &json!([to.trim_start_matches('+'), responses]))
+            .expect("the SMSC runs");
+    }
+
+    fn submitted(&self, field: &str, value: &str) -> Vec<Value> {
+        let mut all = self.control.list("/submitted").expect("the SMSC runs");
+        all.retain(|part| part[field] == value.trim_start_matches('+'));
+        all
+    }
+}
+
+pub(crate) fn install(counterpart: &str) -> String {
+    let (code, out, error) = programs::run(
+        Command::new(programs::repository().join("packaging/setup.sh")).arg(counterpart),
+    );
+    assert_eq!(code, 0, "{error}");
+    out.trim().to_owned()
+}
+
+/// A cluster with accounts by name and further keys.
+fn start(accounts: impl FnOnce(&Smsc) -> Vec<(&'static str, String)>) -> (Cluster, Smsc) {
+    let (module, mut started) = (install("smpp"), None);
+    let cluster = Cluster::start_with("sms.toml", |folder| {
+        let mut site = std::fs::read_to_string(folder.join("sms.toml")).expect("the fixture");
+        for (name, keys) in accounts(started.insert(Smsc::start(&module))) {
+            let password = if name == "wrong" { "guess" } else { "secret12" };
+            std::fs::write(folder.join(name), password).expect("writable");
+            site += &format!(
+                "[[sms]]\nname = '{name}'\nqueue = 'main'\nfrom = '10690'\npassword_file = '{name}'\n{keys}\n"
+            );
+        }
+        std::fs::write(folder.join("sms.toml"), site).expect("writable");
+    });
+    (cluster, started.expect("it was started"))
+}
+
+fn cli(cluster: &Cluster, words: &[&str]) -> Value {
+    let (code, out, error) = cluster.command(&[words, &["--json"][..]].concat());
+    assert_eq!(code, 0, "{words:?}: {error}");
+    serde_json::from_str(&out).expect("JSON")
+}
+
+/// Returns the conversation.
+fn send(cluster: &Cluster, account: &str, to: &str, text: &str) -> String {
+    let sent = cli(
+        cluster,
+        &[
+            "interaction",
+            "send",
+            &format!("sms:{account}"),
+            text,
+            "--to",
+            to,
+        ],
+    );
+    sent["interaction"].as_str().expect("an id").to_owned()
+}
+
+/// Waits until the messages exchanged with a number have these values in a field.
+#[track_caller]
+fn expect(cluster: &Cluster, number: &str, field: &str, expected: &[&str]) -> Vec<Value> {
+    let (api, mut messages) = (cluster.any_api(), Vec::new());
+    let matched = strowger_tests::poll::within_time(DEADLINE, || {
+        messages.clear();
+        for one in api
+            .list(&format!(
+                "/v1/interactions?state=all&address={}",
+                number.replace('+', "%2B")
+            ))?
+            .iter()
+            .rev()
+        {
+            messages.extend(api.list(&format!(
+                "/v1/interactions/{}/messages",
+                one["id"].as_str()?
+            ))?);
+        }
+        messages
+            .iter()
+            .map(|message| message[field].as_str())
+            .eq(expected.iter().copied().map(Some))
+            .then_some(())
+    });
+    assert!(matched.is_some(), "expected {expected:?} in {messages:#?}");
+    messages
+}
+
+fn expect_alarm(cluster: &Cluster, words: &str) {
+    eventually(DEADLINE, words, || {
+        cluster
+            .any_api()
+            .get("/v1/alarms")
+            .ok()
+            .filter(|alarms| alarms.text.contains(words))
+    });
+}
+
+fn texts(parts: &[Value]) -> Vec<&str> {
+    parts
+        .iter()
+        .filter_map(|part| part["text"].as_str())
+        .collect()
+}

@@ -1,0 +1,6 @@
+//! AMI, CSTA and the REST API.
+
+mod ami;
+mod csta;
+mod idempotency;
+mod openapi;

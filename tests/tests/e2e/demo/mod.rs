@@ -1,0 +1,5 @@
+//! The demo.
+
+mod first_day;
+mod traffic;
+mod working_day;

@@ -1,0 +1,262 @@
+//! A new agent's first call, in Chromium and real terminals, with no admin token after set-up: hiring, login, IVR
+//! data, consult, transfer and wrap-up across a node failure, and the report.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+use strowger_tests::browser::{self, Browser};
+use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::phone::{Call, Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::programs;
+use strowger_tests::terminal::Terminal;
+
+use crate::desktop::shift::await_state;
+
+const LAPTOP: (u32, u32) = (1366, 680);
+const PASSWORD: &str = "violet tram ladder";
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn new_agent_handles_a_call_across_a_node_failure() {
+    let Some(chromium) = browser::install() else {
+        return;
+    };
+    browser::axe_source();
+    let mut cluster = Cluster::start("working-day.toml");
+    let mut supervisor = set_up(&cluster, &chromium);
+    let toms_phone = Phone::new(
+        [127, 0, 0, 67].into(),
+        "1001",
+        &cluster.password("1001"),
+        440,
+    );
+    toms_phone.set_policy(Policy::Ring);
+    assert_eq!(toms_phone.register(cluster.service(1), 600), Some(200));
+    // Node 1 gets both the call and the new agent's page.
+    let mut addresses = cluster.sip().iter().copied();
+    let address = addresses
+        .find(|address| cluster.holder(*address) == 1)
+        .expect("node 1 has an address");
+
+    let invitation = hire(&cluster);
+    let mut page = first_login(&cluster, &chromium, &invitation);
+    let caller = Phone::at(([127, 0, 0, 71], 5070).into(), "+4940555777", "", 620);
+    let call = caller.call(address, "4000");
+    answer_with_ivr_data(&mut page, &call);
+
+    let mut tom = Terminal::start(&cli(&cluster, "tom", "agent"), 24, 80);
+    press(&mut tom, "", "SIGNED OUT");
+    press(&mut tom, "i", "READY");
+    page.shortcut("a");
+    page.type_text("fuchs");
+    page.shows_in(DEADLINE, "dialog", "Ready · 1001");
+    page.assert_accessible("directory");
+    page.press("Enter");
+    press(&mut tom, "", "Consult from Li Na");
+    press(&mut tom, "", "account: 4711");
+    let consult = toms_phone.incoming(0, DEADLINE).expect("Tom's phone rings");
+    consult.answer();
+    page.shows(DEADLINE, "Consulting Tom Fuchs about Anna Meyer");
+
+    assert_eq!(node_number(&list(&cluster, "call")[0]["node"]), Some(1));
+    cluster.kill(1);
+    eventually(DEADLINE, "the call has failed over", || {
+        node_number(&list(&cluster, "call")[0]["node"]).filter(|node| *node != 1)
+    });
+    page.assert_accessible("consult");
+    hears_audio(&mut page);
+    page.click("#do-complete");
+    press(&mut tom, "", "Transferred by Li Na");
+    press(&mut tom, "", "Li Na: Wants a new dryer");
+    wrap_up(&mut page);
+    eventually(DEADLINE, "the caller and Tom hear each other", || {
+        (call.audio().hears(440) && consult.audio().hears(620)).then_some(())
+    });
+    call.hang_up();
+
+    let cdr = eventually(DEADLINE, "the CDR", || {
+        list(&cluster, "cdr").get(0).cloned()
+    });
+    assert_eq!(cdr["call_data"]["account"], "4711");
+    assert_eq!(cdr["outcomes"][0]["agent"], "li");
+    page.click("#tab-history");
+    page.shows_in(DEADLINE, "#tool", "+4940555777 · main · order");
+    page.assert_accessible("history");
+    log_out(&mut page);
+    let agents = list(&cluster, "agent");
+    assert_eq!(
+        [&agents[0]["id"], &agents[0]["state"]],
+        ["li", "signed_out"]
+    );
+    check_report(&cluster, &mut supervisor);
+}
+
+/// The administrator adds a customer and two users, who log in to the CLI. Returns the supervisor's browser.
+fn set_up(cluster: &Cluster, chromium: &Path) -> Browser {
+    let admin = |line: &str| {
+        let (code, out, error) = cluster.command(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(code, 0, "{line}: {error}");
+        out
+    };
+    let customers = cluster.dir().join("customers.csv");
+    std::fs::write(
+        &customers,
+        "id,name,number\n4711,Anna Meyer,+493023125100\n",
+    )
+    .expect("written");
+    admin(&format!("customer import {}", customers.display()));
+    let mut page = Browser::start(chromium, LAPTOP);
+    let node = cluster.api(2).base().to_owned();
+    for (user, role) in [("tom", "--agent tom"), ("sue", "--role supervisor")] {
+        accept(&mut page, &node, &admin(&format!("user add {user} {role}")));
+        let mut terminal = Terminal::start(
+            &cli(cluster, user, &format!("login {node} --user {user}")),
+            24,
+            80,
+        );
+        press(&mut terminal, "", "Password");
+        terminal.send(&format!("{PASSWORD}\r"));
+        assert_eq!(terminal.ended(DEADLINE), Some(0), "{}", terminal.text());
+    }
+    page
+}
+
+/// Returns the console's screen with the invitation link.
+fn hire(cluster: &Cluster) -> String {
+    let mut console = Terminal::start(&cli(cluster, "sue", "console"), 45, 160);
+    press(&mut console, "", "main");
+    press(&mut console, "3N", "Agent ID");
+    press(&mut console, "li\tLi Na\r", "Copied to the clipboard");
+    console.text()
+}
+
+fn first_login(cluster: &Cluster, chromium: &Path, invitation: &str) -> Browser {
+    let mut page = Browser::start(chromium, LAPTOP);
+    page.resize(LAPTOP);
+    accept(&mut page, cluster.api(1).base(), invitation);
+    await_state(&mut page, "Signed out");
+    log_out(&mut page);
+    assert_eq!(page.run("location.origin"), cluster.api(1).base());
+    page.fill("#user", "li");
+    page.assert_accessible("login");
+    page.fill("#password", PASSWORD);
+    page.press("Enter");
+    page.click("#phone-on");
+    page.shows_in(DEADLINE, "#phone-state", "ready");
+    page.click("#do-sign_in");
+    await_state(&mut page, "Ready");
+    page.assert_accessible("ready");
+    page
+}
+
+fn answer_with_ivr_data(page: &mut Browser, call: &Call) {
+    assert!(call.answered(DEADLINE));
+    for digit in "4711".chars() {
+        let body = format!("Signal={digit}\r\nDuration=100\r\n");
+        assert_eq!(call.info("application/dtmf-relay", &body), Some(200));
+    }
+    page.shows_in(DEADLINE, "h1", "Anna Meyer");
+    page.shows_in(DEADLINE, "#call-data", "4711");
+    page.assert_accessible("ringing");
+    page.shortcut("Enter");
+    await_state(page, "On call");
+    hears_audio(page);
+    page.fill("#note", "Wants a new dryer");
+    page.shows_in(DEADLINE, "#noting", "Saved");
+    page.press("Escape");
+
+    page.shortcut("t");
+    page.type_text("1999");
+    page.press("Enter");
+    page.shows_in(DEADLINE, "#notice", "1999: no matching extension");
+    page.assert_accessible("failed-transfer");
+    assert_eq!(
+        page.run("document.documentElement.scrollHeight"),
+        LAPTOP.1,
+        "the bar cannot scroll away"
+    );
+}
+
+fn wrap_up(page: &mut Browser) {
+    await_state(page, "Wrap-up");
+    page.click("#language");
+    await_state(page, "话后整理");
+    page.assert_accessible("wrap-up-zh");
+    page.click("#language");
+    page.shortcut("1");
+    await_state(page, "Ready");
+}
+
+fn check_report(cluster: &Cluster, page: &mut Browser) {
+    page.resize(LAPTOP);
+    // Two days, because the test may run across midnight.
+    page.open(&format!("{}/reports?period=2d", cluster.api(2).base()));
+    for counted in ["answered", "transfers"] {
+        page.shows_in(
+            DEADLINE,
+            &format!("a[href*='counted={counted}'][href*='agent=li']"),
+            "1",
+        );
+    }
+    page.shows(DEADLINE, "Li Na");
+    page.assert_accessible("report");
+    page.click("a[href*='counted=answered'][href*='agent=li']");
+    page.shows(DEADLINE, "Anna Meyer");
+    page.assert_accessible("report-calls");
+}
+
+/// Opens the invitation link in `text` at a node, and sets the password.
+fn accept(page: &mut Browser, node: &str, text: &str) {
+    let (_, rest) = text.split_once("/invite#").expect("an invitation link");
+    let secret: String = rest.chars().take_while(char::is_ascii_graphic).collect();
+    page.open(&format!("{node}/invite#{secret}"));
+    page.fill("#new-password", PASSWORD);
+    page.fill("#repeat-password", PASSWORD);
+    page.press("Enter");
+    await_path(page, &["/agent", "/account"]);
+}
+
+fn log_out(page: &mut Browser) {
+    page.click("#who");
+    page.click("#log-out");
+    await_path(page, &["/login"]);
+}
+
+fn await_path(page: &mut Browser, paths: &[&str]) {
+    eventually(DEADLINE, &format!("the browser is at {paths:?}"), || {
+        let path = page.run("location.pathname");
+        paths.iter().any(|wanted| path == *wanted).then_some(())
+    });
+}
+
+fn hears_audio(page: &mut Browser) {
+    eventually(DEADLINE, "the softphone receives audio", || {
+        page.run("document.getElementById('heard').value")
+            .as_f64()
+            .filter(|level| *level > 0.02)
+    });
+}
+
+/// The CLI with only this user's stored login.
+fn cli(cluster: &Cluster, user: &str, line: &str) -> Command {
+    let mut command = programs::strowger();
+    command
+        .env("XDG_CONFIG_HOME", cluster.dir().join(user))
+        .env("LC_ALL", "C.UTF-8")
+        .args(line.split(' '));
+    command
+}
+
+/// A list as the supervisor sees it; null if the command fails.
+fn list(cluster: &Cluster, noun: &str) -> Value {
+    let (_, out, _) = programs::run(&mut cli(cluster, "sue", &format!("--json {noun} list")));
+    serde_json::from_str(&out).unwrap_or_default()
+}
+
+fn press(terminal: &mut Terminal, keys: &str, wanted: &str) {
+    terminal.send(keys);
+    let found = terminal.wait(DEADLINE, |text| text.contains(wanted));
+    assert!(found.is_some(), "{wanted}:\n{}", terminal.text());
+}

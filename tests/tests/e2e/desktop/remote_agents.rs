@@ -1,0 +1,310 @@
+//! The public DNS name: certificates from certbot and Pebble, and a browser behind NAT with coturn.
+
+use std::fs;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::behind::Behind;
+use strowger_tests::browser::{self, Browser};
+use strowger_tests::clock::Clock;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::programs;
+
+use crate::desktop::shift::hear_each_other;
+use crate::operations::http_proxy::{Server, apply, has_namespace, self_signed, shell, succeed};
+
+const WEB: &str = "\n[web]\nname = \"pbx.example.com\"\n";
+
+/// Starts an ACME server with its DNS server, and writes its root to `root.pem`.
+fn pebble(cluster: &Cluster) -> [Server; 2] {
+    let folder = cluster.site_folder();
+    self_signed(&folder, "acme", "IP:127.0.0.1");
+    let config = json!({"pebble": {
+        "listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000",
+        "certificate": "acme.pem", "privateKey": "acme.key", "httpPort": 80, "tlsPort": 5001,
+    }});
+    fs::write(folder.join("pebble.json"), config.to_string()).expect("writable");
+    let dns = "pebble-challtestsrv -defaultIPv6 '' -http01 '' -https01 '' -tlsalpn01 ''";
+    let acme = "env PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config pebble.json -dnsserver 127.0.0.1:8053";
+    let servers = [
+        Server::start(&folder, dns, "127.0.0.1:8055"),
+        Server::start(&folder, acme, "127.0.0.1:15000"),
+    ];
+    succeed(&mut shell(
+        &folder,
+        "curl -sSf --cacert acme.pem https://127.0.0.1:15000/roots/0 -o root.pem",
+    ));
+    servers
+}
+
+/// Runs certbot, and returns the certificate that it has obtained.
+fn certbot(cluster: &Cluster, arguments: &str) -> String {
+    let script = format!(
+        "certbot {arguments} -n --server https://127.0.0.1:14000/dir --config-dir le --work-dir le --logs-dir le"
+    );
+    let mut command = shell(&cluster.site_folder(), &script);
+    command.envs(
+        cluster
+            .client()
+            .get_envs()
+            .filter_map(|(name, value)| Some((name, value?))),
+    );
+    command.env(
+        "HOOK",
+        programs::repository().join("packaging/dist/certbot-deploy-hook"),
+    );
+    succeed(command.env("REQUESTS_CA_BUNDLE", "acme.pem"));
+    fs::read_to_string(
+        cluster
+            .site_folder()
+            .join("le/live/pbx.example.com/cert.pem"),
+    )
+    .expect("issued")
+}
+
+fn await_served(cluster: &Cluster, certificate: &str) {
+    for service in cluster.sip() {
+        for port in [443, 5443] {
+            let script = format!(
+                "timeout 10 openssl s_client -connect {}:{port} -servername pbx.example.com </dev/null",
+                service.ip()
+            );
+            eventually(DEADLINE, &script, || {
+                let (_, out, _) = programs::run(&mut shell(&cluster.site_folder(), &script));
+                out.contains(certificate).then_some(())
+            });
+        }
+    }
+}
+
+/// Clients of both CAs reach the API, and the softphone is sent to the public name.
+fn assert_clients_connect(cluster: &Cluster) {
+    let folder = cluster.site_folder();
+    let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
+    let script = "curl -sSf --cacert root.pem --resolve pbx.example.com:443:127.0.0.2 -X POST \
+        --oauth2-bearer $TOKEN https://pbx.example.com/v1/desk/phone";
+    let phone: Value = eventually(DEADLINE, "the softphone's settings", || {
+        serde_json::from_str(&programs::run(shell(&folder, script).env("TOKEN", token.trim())).1)
+            .ok()
+    });
+    assert_eq!(phone["servers"], json!(["wss://pbx.example.com:5443"]));
+    let ca = cluster.node_file(1).with_file_name("data").join("ca.pem");
+    succeed(
+        shell(
+            &folder,
+            "curl -sSf --cacert $CA https://127.0.0.2/health/live",
+        )
+        .env("CA", ca),
+    );
+}
+
+fn assert_bad_uploads_are_refused(cluster: &Cluster) {
+    for (certificate, key, error) in [
+        ("acme.pem", "acme.key", "does not cover pbx.example.com"),
+        (
+            "le/live/pbx.example.com/cert.pem",
+            "acme.key",
+            "does not match",
+        ),
+        ("acme.key", "acme.pem", "no PEM certificate"),
+    ] {
+        let (code, _, err) =
+            programs::run(cluster.client().current_dir(cluster.site_folder()).args([
+                "certificate",
+                "install",
+                certificate,
+                key,
+            ]));
+        assert!(code != 0 && err.contains(error), "{err}");
+    }
+}
+
+#[test]
+fn public_and_node_certificates_rotate_during_a_call() {
+    if !has_namespace() {
+        return;
+    }
+    let mut clock = None;
+    let mut cluster = Cluster::start_in("basic.toml", |folder| {
+        clock.insert(Clock::real(folder)).environment().to_vec()
+    });
+    let applied = apply(&cluster, WEB);
+    assert_eq!(applied.0, 0, "{applied:?}");
+    let _pebble = pebble(&cluster);
+    let first = certbot(
+        &cluster,
+        "certonly --standalone -d pbx.example.com --deploy-hook \"$HOOK\" --agree-tos -m ops@example.com --no-eff-email",
+    );
+    await_served(&cluster, &first);
+    assert_clients_connect(&cluster);
+    assert_bad_uploads_are_refused(&cluster);
+
+    let phone = |host: u8, user: &str| {
+        Phone::new(
+            IpAddr::from([127, 0, 0, host]),
+            user,
+            &cluster.password(user),
+            440,
+        )
+    };
+    let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
+    assert_eq!(callee.register(cluster.service(0), 600), Some(200));
+    let call = caller.call(cluster.service(0), "1002");
+    let answered = callee.incoming(0, DEADLINE).expect("it rings");
+    answered.answer();
+    assert!(call.answered(DEADLINE));
+
+    cluster.kill(3);
+    let second = certbot(&cluster, "renew --force-renewal --no-random-sleep-on-renew");
+    assert_ne!(first, second);
+    await_served(&cluster, &second);
+
+    // The follower's key is due when node 3 reconnects.
+    let follower = 3 - cluster.leader();
+    clock.expect("made").leap(cluster.pid(follower), 1);
+    cluster.restart(3);
+    eventually(DEADLINE, "the node certificate rotates", || {
+        cluster
+            .log(follower)
+            .into_iter()
+            .find(|line| line.to_string().contains("rotated the node certificate"))
+    });
+    eventually(DEADLINE, "node 3 holds an address", || {
+        cluster
+            .sip()
+            .iter()
+            .copied()
+            .find(|service| cluster.holder(*service) == 3)
+    });
+    await_served(&cluster, &second);
+    assert!(answered.view().ended.is_none());
+    call.hang_up();
+    answered.ended(DEADLINE).expect("the BYE arrives");
+
+    assert_eq!(apply(&cluster, &WEB.replace("pbx", "other")).0, 0);
+    let has_alarm = || cluster.command(&["alarm", "list"]).1.contains("SW0735");
+    eventually(DEADLINE, "the name is not covered", || {
+        has_alarm().then_some(())
+    });
+    assert_eq!(cluster.command(&["certificate", "remove"]).0, 0);
+    eventually(DEADLINE, "the alarm clears", || {
+        (!has_alarm()).then_some(())
+    });
+}
+
+/// The company's router with the forwards of six service addresses, and the source NAT of the agent's home.
+const ROUTERS: &str = r#"
+    for address in 203.0.113.5 198.51.100.7 198.51.100.9; do ip address add $address/32 dev lo; done
+    sysctl -qw net.ipv4.conf.all.route_localnet=1
+    nft 'add table r; add chain r forwards
+        add chain r pre { type nat hook prerouting priority -100; ip daddr 203.0.113.5 jump forwards; }
+        add chain r out { type nat hook output priority -100; ip daddr 203.0.113.5 jump forwards; }
+        add chain r home { type nat hook input priority 100; ip saddr 10.7.0.0/16 snat to 198.51.100.7 random; }'
+    printf '%s\n' "$FORWARDS" | sed -nE '
+        s/.*TCP ([0-9]+) → ([0-9.:]+), for.*/add rule r forwards tcp dport \1 dnat to \2/p
+        s/.*UDP ([0-9-]+) → ([0-9.]+), the same.*/add rule r forwards udp dport \1 dnat to \2/p' | nft -f -
+    printf '#!/bin/sh\nexec %s --no-proxy-server --host-resolver-rules="MAP pbx.example.com 203.0.113.5" "$@"' "$BROWSER" >browser
+    chmod +x browser"#;
+
+/// Calls an agent whose browser is behind NAT, and reaches only the forwards that `site check` prints.
+fn call_agent_at_home(blocks_udp: bool) {
+    let Some(program) = browser::install() else {
+        return;
+    };
+    succeed(
+        std::process::Command::new(programs::repository().join("packaging/setup.sh")).arg("turn"),
+    );
+    if !has_namespace() {
+        return;
+    }
+    let mut cluster = Cluster::start("basic.toml");
+    let folder = cluster.site_folder();
+    fs::write(folder.join("turn.secret"), "s3cret").expect("writable");
+    let turn = "[[turn]]\nname = 'relay'\nurls = ['turn:198.51.100.9?transport=tcp']\nsecret_file = 'turn.secret'";
+    let applied = apply(
+        &cluster,
+        &format!(
+            "{WEB}[public]\naddress = '203.0.113.5'\n{}",
+            if blocks_udp { turn } else { "" }
+        ),
+    );
+    assert_eq!(applied.0, 0, "{applied:?}");
+    let forwards = succeed(
+        cluster
+            .client()
+            .args(["site", "check"])
+            .arg(folder.join("extended.toml")),
+    );
+    succeed(
+        shell(&folder, ROUTERS)
+            .env("FORWARDS", forwards)
+            .env("BROWSER", program),
+    );
+    let coturn = "turnserver -n -L 198.51.100.9 -E 198.51.100.9 -r test --use-auth-secret --static-auth-secret s3cret \
+        --denied-peer-ip 0.0.0.0-255.255.255.255 --allowed-peer-ip 203.0.113.5 \
+        --no-cli --no-tls --no-dtls -l stdout --pidfile turn.pid --db turn.db";
+    let _coturn = Server::start(&folder, coturn, "198.51.100.9:3478");
+    let home = Behind::nat(IpAddr::from([198, 51, 100, 7])).expect("a namespace");
+    let mut page = home.enter(|| {
+        programs::ip("address add 127.0.0.1/8 dev lo").expect("for DevTools");
+        if blocks_udp {
+            succeed(&mut shell(&folder, "nft 'add table f; add chain f out { type filter hook output priority 0; ip protocol udp drop; }'"));
+        }
+        Browser::start(&folder.join("browser"), (1366, 700))
+    });
+    let mut phone = Baresip::start(&Account {
+        address: "127.0.0.67".parse().expect("an address"),
+        port: 0,
+        server: Some(cluster.service(0)),
+        user: "1002",
+        password: &cluster.password("1002"),
+        transport: "udp",
+        tone_hz: 440,
+        answers: false,
+    });
+    assert!(phone.registers(DEADLINE), "{}", phone.log());
+    let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
+    page.open(&format!(
+        "https://pbx.example.com/agent#token={}",
+        token.trim()
+    ));
+    page.shows(DEADLINE, "Signed out");
+    crate::desktop::shift::start_softphone(&mut page);
+    eventually(DEADLINE, "the softphone registers", || {
+        cluster
+            .any_api()
+            .list("/v1/registrations")
+            .filter(|all| all.len() == 2)
+    });
+    phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
+    page.shows(DEADLINE, "Ringing");
+    page.shortcut("Enter");
+    page.shows(DEADLINE, "On call");
+    hear_each_other(&mut page, &phone);
+
+    // This node has both the call and the page's address.
+    cluster.kill(cluster.holder(cluster.service(0)));
+    hear_each_other(&mut page, &phone);
+    eventually(DEADLINE, "the agent hangs up", || {
+        page.shortcut("x");
+        phone
+            .wait_for("CALL_CLOSED", Duration::from_secs(3))
+            .then_some(())
+    });
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn agent_behind_nat_talks_through_failover() {
+    call_agent_at_home(false);
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn agent_without_udp_talks_through_turn() {
+    call_agent_at_home(true);
+}

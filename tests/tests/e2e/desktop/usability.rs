@@ -1,0 +1,165 @@
+//! The agent desktop in Chromium: stray typing, a slow link, past conversations and the softphone's tabs.
+
+mod history;
+mod softphone;
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+use strowger_tests::browser::{self, Browser};
+use strowger_tests::chat::Visitor;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use crate::desktop::shift::{await_state, page};
+
+const LATENCY: Duration = Duration::from_secs(1);
+/// Records the page's commands, its completed reads of the desk, and whether it ever reported an outage or failover.
+const OBSERVE: &str = "{ Object.assign(window, { commands: [], reads: 0, hadTrouble: false });
+    const send = fetch;
+    window.fetch = async (url, options) => {
+        if (url.endsWith('/commands')) commands.push(JSON.parse(options.body).type);
+        const response = await send(url, options);
+        reads += url.endsWith('/v1/desk');
+        return response;
+    };
+    new MutationObserver(() => (hadTrouble ||= /Reconnect/.test(document.body.textContent)))
+        .observe(document.body, { subtree: true, childList: true, characterData: true }) }";
+
+fn post(cluster: &Cluster, path: &str, body: &Value) -> Value {
+    let response = cluster.api(1).post(path, body).expect("node 1 is up");
+    assert!(response.status < 300, "{path}: {}", response.text);
+    response.json
+}
+
+fn await_true(page: &mut Browser, condition: &str) {
+    eventually(DEADLINE, condition, || {
+        (page.run(condition) == true).then_some(())
+    });
+}
+
+fn desk_phone(cluster: &Cluster) -> Phone {
+    let phone = Phone::new(
+        [127, 0, 0, 67].into(),
+        "1001",
+        &cluster.password("1001"),
+        440,
+    );
+    phone.set_policy(Policy::Ring);
+    eventually(DEADLINE, "the phone registers", || {
+        (phone.register(cluster.service(1), 600) == Some(200)).then_some(())
+    });
+    phone
+}
+
+fn caller() -> Phone {
+    Phone::new([127, 0, 0, 71].into(), "01020000010", "", 620)
+}
+
+/// Types every key as the first of a text, and then whole texts.
+fn assert_typing_is_inert(page: &mut Browser) {
+    page.run("commands.length = 0");
+    for key in " \nabcdefghijklmnopqrstuvwxyzAN123*+!#".chars() {
+        page.press("Escape");
+        page.press_each(&key.to_string());
+    }
+    page.press_each("ok, one moment\n");
+    page.run("document.querySelector('header [id^=do-]').focus()");
+    page.press_each("hi again\n");
+    assert_eq!(
+        page.run("[commands, document.querySelector('dialog')]"),
+        json!([[], null])
+    );
+    page.run("document.activeElement.blur()");
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn typing_changes_no_state() {
+    let Some(chromium) = browser::install() else {
+        return;
+    };
+    let cluster = Cluster::start("desktop.toml");
+    let (phone, caller) = (desk_phone(&cluster), caller());
+    let mut page = page(&cluster, &chromium);
+    page.run(OBSERVE);
+    assert_typing_is_inert(&mut page);
+    page.shortcut("i");
+    await_state(&mut page, "Ready");
+    assert_typing_is_inert(&mut page);
+
+    // The call closes the dialog under the typist, and the focus returns to a button.
+    page.run("document.getElementById('do-help').focus()");
+    page.shortcut("d");
+    page.press_each("Tom");
+    let _call = caller.call(cluster.service(1), "4008");
+    await_state(&mut page, "Ringing");
+    page.press_each(" Ford\n");
+    assert_eq!(
+        page.run("document.activeElement.blur(); commands"),
+        json!([])
+    );
+    assert_typing_is_inert(&mut page);
+    phone.incoming(0, DEADLINE).expect("it rings").answer();
+    await_state(&mut page, "On call");
+    assert_typing_is_inert(&mut page);
+    page.run("localStorage.setItem('shortcuts', 'single')");
+    page.press("Escape");
+    page.press("x");
+    await_state(&mut page, "Wrap-up");
+    page.shortcut("r");
+    await_state(&mut page, "Ready");
+
+    // Beside a conversation, single keys are off even for those who chose them.
+    let mut visitor = Visitor::new(cluster.api(1).base(), 1);
+    visitor.say("Hello");
+    page.click(".offered .go");
+    page.click("#reply");
+    assert_typing_is_inert(&mut page);
+    page.shortcut("o");
+    page.shows_in(DEADLINE, "dialog", "open conversations (1)");
+    page.press_each("ok, 1 moment\n");
+    assert_eq!(page.run("commands"), json!([]));
+    page.click("#choice-1");
+    await_state(&mut page, "Signed out");
+}
+
+#[test]
+#[ignore = "make test-long PART=browser"]
+fn slow_link_is_no_outage_and_still_fails_over() {
+    let Some(chromium) = browser::install() else {
+        return;
+    };
+    let cluster = Cluster::start("desktop.toml");
+    let _phone = desk_phone(&cluster);
+    let mut page = page(&cluster, &chromium);
+    page.run(OBSERVE);
+    await_true(&mut page, "reads >= 2");
+    page.set_latency(LATENCY);
+    // An impatient agent clicks until the screen changes.
+    await_true(
+        &mut page,
+        "{ const button = document.getElementById('do-sign_in'); button?.click(); !button }",
+    );
+    await_true(&mut page, "reads >= 10");
+    assert_eq!(
+        page.run("[commands, hadTrouble]"),
+        json!([["agent_sign_in"], false])
+    );
+
+    // A frozen node is the slower case, since it closes no connection.
+    cluster.signal(1, Signal::SIGSTOP);
+    let frozen = Instant::now();
+    page.shows(DEADLINE, "Reconnected");
+    latency::record("failover", frozen.elapsed(), 8 * LATENCY);
+    page.shortcut("p");
+    await_state(&mut page, "Not ready");
+    assert_eq!(
+        page.run("commands"),
+        json!(["agent_sign_in", "agent_pause"])
+    );
+    cluster.signal(1, Signal::SIGCONT);
+}

@@ -1,0 +1,164 @@
+//! The soak test: recorded queue calls, voicemail, fax, the text channels, a campaign and continuous backup, with a
+//! node kill each minute. No contact is lost or duplicated, the backup restores them all, and the node that is never
+//! killed leaks nothing.
+
+mod backup;
+mod campaign;
+mod fax;
+mod recordings;
+mod resources;
+mod stored;
+mod text;
+mod workload;
+
+use std::time::{Duration, Instant};
+
+use strowger_tests::apart::site::passwords;
+use strowger_tests::apart::{Apart, service};
+use strowger_tests::dice::Dice;
+
+use self::backup::Backup;
+use self::resources::Usage;
+use self::stored::Stored;
+use self::workload::{Audit, Traffic};
+use super::checks::Checks;
+use super::clients::Clients;
+use super::load::Load;
+use super::{any_seed, asked, site};
+use crate::backup::continuous::succeeds;
+use crate::conversation::sms::install;
+
+/// The node that is never killed.
+const SURVIVOR: u8 = 3;
+const MINUTE: Duration = Duration::from_secs(60);
+const DOWNTIME_MS_MAX: u64 = 10_000;
+/// The first quarter of a run is its warm-up. In a shorter run than this, caches are still filling after it.
+const GROWTH_CHECK_MINUTES: usize = 30;
+
+#[test]
+#[ignore = "make test-long PART=soak"]
+fn an_hour_of_kills_leaves_nothing_behind() {
+    let seed = asked("SEED").unwrap_or_else(any_seed);
+    let minutes: usize = asked("MINUTES").unwrap_or(60);
+    assert!(minutes > 0, "MINUTES must be at least 1");
+    println!("seed {seed}: {minutes} minutes, each with a node kill");
+    let Some((mut soak, mut traffic)) = Soak::start(seed) else {
+        return;
+    };
+    let (warm_up, checks_growth) = (minutes.div_ceil(4), minutes >= GROWTH_CHECK_MINUTES);
+    soak.run(&mut traffic, warm_up);
+    let baseline = Usage::idle(&soak.cluster, checks_growth);
+    let samples = soak.run(&mut traffic, minutes - warm_up);
+    let mut leaks = Usage::idle(&soak.cluster, checks_growth).leaks_since(&baseline);
+    leaks.extend(resources::heap_leak(&samples));
+    if checks_growth {
+        soak.checks.wrong.extend(leaks);
+    } else {
+        println!("growth is ignored below MINUTES={GROWTH_CHECK_MINUTES}: {leaks:?}");
+    }
+    soak.finish(traffic, seed);
+}
+
+struct Soak {
+    cluster: Apart,
+    load: Load,
+    clients: Clients,
+    backup: Backup,
+    checks: Checks,
+    plan: Dice,
+    kills: Vec<Instant>,
+}
+
+impl Soak {
+    fn start(seed: u64) -> Option<(Self, Traffic)> {
+        // Downloads need the host's network, which the cluster's start leaves.
+        let [_, smpp] = ["imap", "smpp"].map(install);
+        let base = site(3)
+            .text()
+            .replace("[tenant]", "[tenant]\ncountry = '49'")
+            .replace("name = \"main\"", "name = \"main\"\nrecord = 'always'");
+        let mut cluster = Apart::start(&base, &passwords())?;
+        let backup = Backup::enable(&mut cluster);
+        let mut workloads = text::workloads(&cluster, &smpp);
+        workloads.push(Box::new(recordings::Voicemail::default()));
+        workloads.push(Box::new(fax::Fax::new(&cluster)));
+        workloads.push(Box::new(campaign::Campaign::new()));
+        let sections: String = workloads.iter().map(|one| one.site_sections()).collect();
+        let file = cluster.file("site.toml");
+        std::fs::write(&file, base + &sections).expect("writable");
+        succeeds(cluster.command(&["site", "apply", &file.to_string_lossy()]));
+        cluster.wait_caught_up();
+        text::await_connectors(&cluster);
+
+        let mut dice = Dice::new(seed);
+        let calls = asked("STROWGER_CALLS").unwrap_or(40);
+        let traffic = Traffic::new(&cluster, workloads);
+        let soak = Self {
+            plan: dice.split(),
+            clients: Clients::start(&cluster, &mut dice),
+            load: Load::start(&[1, 2, 3].map(service), calls, 6, &mut dice),
+            cluster,
+            backup,
+            checks: Checks::default(),
+            kills: Vec::new(),
+        };
+        Some((soak, traffic))
+    }
+
+    /// Runs all traffic, and drains it. Returns the survivor's heap in each minute.
+    fn run(&mut self, traffic: &mut Traffic, minutes: usize) -> Vec<f64> {
+        self.load.go_on();
+        let samples = traffic.during(|| (0..minutes).map(|_| self.minute()).collect());
+        self.load.rest(&self.cluster);
+        samples
+    }
+
+    fn minute(&mut self) -> f64 {
+        let end = Instant::now() + MINUTE;
+        self.load.goes_on(MINUTE / 10);
+        let node = *self.plan.pick(&[1, 2]);
+        self.load.begin_fault();
+        self.kills.push(self.cluster.kill_process(node));
+        self.load.goes_on(Duration::from_millis(
+            self.plan.between(200, DOWNTIME_MS_MAX),
+        ));
+        self.cluster.run(node);
+        self.cluster.wait_caught_up();
+
+        let label = format!("minute {}, node {node} killed", self.kills.len());
+        let judge = || {
+            let mut failures = self.clients.judge(&self.cluster);
+            failures.extend(backup::missed_rpo(&self.cluster));
+            failures
+        };
+        self.checks
+            .after(&self.cluster, &mut self.load, judge, &label);
+        self.load.fill();
+        let usage = Usage::median_until(&self.cluster, end);
+        println!("{label}: {usage}");
+        usage.heap_mib
+    }
+
+    /// Compares the cluster's data with the far ends, and with the restored backup.
+    fn finish(mut self, traffic: Traffic, seed: u64) {
+        let sums = self.load.finish(&self.cluster);
+        println!("  {sums}\n  {}", self.clients.finish());
+        self.checks.at_the_end(&self.cluster, &sums);
+        let stored = Stored::read(&self.cluster.api(SURVIVOR));
+        let mut audit = Audit {
+            kills: self.kills,
+            failures: self.checks.wrong,
+        };
+        recordings::verify_queue_calls(&sums.served, &stored, &mut audit);
+        traffic.verify(&stored, &mut audit);
+        audit
+            .failures
+            .extend(self.cluster.panics().iter().map(ToString::to_string));
+        self.backup.verify(&mut self.cluster, &stored, &mut audit);
+        assert!(
+            audit.failures.is_empty(),
+            "SEED={seed}\n{}",
+            audit.failures.join("\n")
+        );
+    }
+}

@@ -1,0 +1,819 @@
+//! The takeover matrix: every state in which a call can be when its node dies, and the result,
+//! with addresses that move and with re-INVITEs. If the interface names a state without a row
+//! here, the test fails.
+
+mod holding;
+mod menu;
+mod passing;
+mod several;
+mod site;
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_tests::apart::site::{Takeover, passwords, secret};
+use strowger_tests::apart::{Apart, moving, phones, service};
+use strowger_tests::cluster::{GREETING_HZ, MUSIC_HZ, node_number};
+use strowger_tests::phone::{Call, Phase, Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use crate::failover::reinvite::hears;
+
+/// For states that wait for the pause of a callback, or for a phone that is gone.
+const LATE: Duration = Duration::from_secs(45);
+/// For the turn of one node to call back, which comes by chance.
+const TURNS: Duration = Duration::from_mins(3);
+/// How much the talk time of a record may differ from the phones', since it is counted from
+/// commit to commit.
+const TRUE_MS: u64 = 2_000;
+/// The tones of callers, and of the parties they talk with.
+const CALLER_HZ: u32 = 440;
+const OTHER_HZ: u32 = 620;
+const AT_ONCE: Policy = Policy::Answer {
+    after: Duration::ZERO,
+    talk: None,
+};
+
+/// A cluster one node of which is to die.
+struct Scene {
+    cluster: Apart,
+    takeover: Takeover,
+    victim: u64,
+    /// A service address of that node.
+    dying: SocketAddr,
+    living: SocketAddr,
+}
+
+/// A call in a certain state, with its phones.
+struct Begun {
+    phones: Vec<Phone>,
+    /// The caller's call comes first.
+    calls: Vec<Call>,
+    /// A request that the dying node had received.
+    asked: Option<JoinHandle<Option<u16>>>,
+    /// The callback, if this call is an attempt of one.
+    callback: Option<Value>,
+    /// When two parties were connected who had talked with a third before.
+    connected: Option<Instant>,
+}
+
+/// One state of a call.
+struct Row {
+    name: &'static str,
+    /// Its name in lists.
+    word: &'static str,
+    /// The call enters the state by itself a moment before the kill, so that lists hardly ever show
+    /// it.
+    passes: Option<fn(&Begun)>,
+    /// The extension or number of the caller.
+    from: &'static str,
+    /// Brings a call into the state.
+    begin: fn(&Scene) -> Begun,
+    /// Actions right after the death of the node.
+    meanwhile: fn(&mut Begun),
+    /// Checks the result. Returns the ends of caller and other party, if they talk then.
+    after: fn(&Scene, &mut Begun) -> Option<[Call; 2]>,
+    /// The dispositions of its records.
+    records: &'static [&'static str],
+}
+
+fn nothing(_: &mut Begun) {}
+
+/// How many states at the begin of [`ROWS`] are begun first, since that takes long.
+const SLOW: usize = 2;
+/// How many at its end are begun last, since they soon pass by themselves.
+const SHORT_LIVED: usize = 3;
+
+/// All states. Those in between are begun at the same time.
+fn rows() -> impl Iterator<Item = &'static Row> {
+    let all: &'static [Row] = &ROWS;
+    let (slow, others) = all.split_at(SLOW);
+    let slow = slow.iter().chain(&passing::ROWS);
+    slow.chain(&several::ROWS).chain(&menu::ROWS).chain(others)
+}
+
+const ROWS: [Row; 18] = [
+    Row {
+        name: "dials the customer of a callback",
+        word: "dialling",
+        passes: None,
+        from: "1018",
+        begin: |scene| scene.is_called_back("1018", "4005", ("a5", "1019"), |[caller, _]| caller),
+        meanwhile: nothing,
+        after: |_, begun| {
+            begun.calls[0].ended(DEADLINE).expect("the attempt is over");
+            let again = rings_now(&begun.phones[0]);
+            again.answer();
+            let offer = rings_now(&begun.phones[1]);
+            offer.answer();
+            Some([again, offer])
+        },
+        records: &["node_lost", "answered"],
+    },
+    Row {
+        name: "asks an agent to call back",
+        word: "offered",
+        passes: None,
+        from: "1020",
+        begin: |scene| scene.is_called_back("1020", "4006", ("a6", "1021"), |[_, agent]| agent),
+        meanwhile: nothing,
+        after: |_, begun| {
+            begun.calls[0].ended(DEADLINE).expect("the ringing is over");
+            let again = rings_now(&begun.phones[1]);
+            again.answer();
+            let dialled = rings_now(&begun.phones[0]);
+            dialled.answer();
+            Some([dialled, again])
+        },
+        // The customer was not called, so this is not an attempt.
+        records: &["answered"],
+    },
+    Row {
+        name: "rings at an extension",
+        word: "ringing",
+        passes: None,
+        from: "1001",
+        begin: |scene| {
+            let begun = scene.dials("1001", "1002");
+            let rings = |view: &strowger_tests::phone::View| view.phase == Phase::Ringing;
+            begun.calls[0]
+                .wait(DEADLINE, rings)
+                .expect("he hears it ring");
+            begun
+        },
+        meanwhile: nothing,
+        after: |_, begun| Some(answered_anew(begun)),
+        records: &["answered"],
+    },
+    Row {
+        name: "rings, and is heard before the answer",
+        word: "ringing",
+        passes: None,
+        from: "1026",
+        begin: |scene| {
+            let caller = scene.phone("1026", CALLER_HZ);
+            let begun = scene.rings(caller, "1027", Policy::EarlyMedia);
+            hears(&begun.calls[0], OTHER_HZ, "early media before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |_, begun| {
+            begun.calls[0].audio().forget();
+            let again = rings_again(&begun.phones[1]);
+            hears(&begun.calls[0], OTHER_HZ, "early media after");
+            again.answer();
+            assert!(
+                begun.calls[0].answered(DEADLINE),
+                "{:?}",
+                begun.calls[0].view()
+            );
+            Some([begun.calls[0].clone(), again])
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is offered to an agent",
+        word: "offered",
+        passes: None,
+        from: "5550001",
+        begin: |scene| {
+            scene.signs_in("a1");
+            scene.joins("5550001", "4001", "1003")
+        },
+        meanwhile: nothing,
+        after: |_, begun| Some(answered_anew(begun)),
+        records: &["answered"],
+    },
+    Row {
+        name: "waits in a queue",
+        word: "queued",
+        passes: None,
+        from: "5550002",
+        begin: |scene| {
+            let begun = scene.joins("5550002", "4002", "1004");
+            hears(&begun.calls[0], MUSIC_HZ, "music before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |scene, begun| {
+            hears(&begun.calls[0], MUSIC_HZ, "music after");
+            scene.signs_in("a2");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
+            offer.answer();
+            Some([begun.calls[0].clone(), offer])
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "talks",
+        word: "bridged",
+        passes: None,
+        from: "1005",
+        begin: |scene| scene.talks("1005", "1006"),
+        meanwhile: nothing,
+        after: |_, begun| Some(begun.pair()),
+        records: &["answered"],
+    },
+    Row {
+        name: "talks with an agent",
+        word: "bridged",
+        passes: None,
+        from: "5550003",
+        begin: |scene| {
+            scene.signs_in("a3");
+            let mut begun = scene.joins("5550003", "4003", "1007");
+            let offer = begun.phones[1]
+                .incoming(0, DEADLINE)
+                .expect("it is offered");
+            offer.answer();
+            begun.calls.push(offer);
+            begun.hear_each_other();
+            begun
+        },
+        meanwhile: nothing,
+        after: |_, begun| Some(begun.pair()),
+        records: &["answered"],
+    },
+    Row {
+        name: "is held by the caller",
+        word: "held",
+        passes: None,
+        from: "1008",
+        begin: |scene| {
+            let begun = scene.talks("1008", "1009");
+            assert_eq!(begun.calls[0].hold(), Some(200));
+            hears(&begun.calls[1], MUSIC_HZ, "music before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |scene, begun| {
+            hears(&begun.calls[1], MUSIC_HZ, "music after");
+            scene.resume(&begun.calls[0]);
+            Some(begun.pair())
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is held by the called",
+        word: "held",
+        passes: None,
+        from: "1010",
+        begin: |scene| {
+            let begun = scene.talks("1010", "1011");
+            assert_eq!(begun.calls[1].hold(), Some(200));
+            hears(&begun.calls[0], MUSIC_HZ, "music before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |scene, begun| {
+            hears(&begun.calls[0], MUSIC_HZ, "music after");
+            scene.resume(&begun.calls[1]);
+            Some(begun.pair())
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is hung up as the node dies",
+        word: "bridged",
+        passes: None,
+        from: "1014",
+        begin: |scene| scene.talks("1014", "1015"),
+        meanwhile: |begun| begun.calls[0].hang_up(),
+        after: |_, begun| {
+            begun.calls[1].ended(DEADLINE).expect("the called is told");
+            None
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is put on hold as the node dies",
+        word: "bridged",
+        passes: None,
+        from: "1016",
+        begin: |scene| scene.talks("1016", "1017"),
+        meanwhile: |begun| {
+            let holder = begun.calls[0].clone();
+            begun.asked = Some(thread::spawn(move || holder.hold()));
+        },
+        after: |scene, begun| {
+            let asked = begun.asked.take().expect("somebody asked");
+            let status = asked.join().expect("the phone asserts nothing");
+            // A message to the old address is lost, and repeated.
+            if matches!(scene.takeover, Takeover::Address) {
+                assert_eq!(status, Some(200), "the next holder answers");
+            }
+            if status == Some(200) {
+                hears(&begun.calls[1], MUSIC_HZ, "music");
+                assert_eq!(begun.calls[0].resume(), Some(200));
+            }
+            Some(begun.pair())
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is being cleared",
+        word: "clearing",
+        passes: Some(|begun| begun.calls[0].hang_up()),
+        from: "1022",
+        begin: |scene| scene.talks("1022", "1023"),
+        meanwhile: nothing,
+        after: |_, begun| {
+            begun.calls[1].ended(DEADLINE).expect("the called is told");
+            None
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is passed on to a colleague",
+        word: "transferring",
+        passes: None,
+        from: "1028",
+        begin: |scene| {
+            let mut begun = scene.talks("1028", "1029");
+            begun.phones.push(scene.phone("1030", OTHER_HZ));
+            assert_eq!(begun.calls[1].refer("1030"), Some(202));
+            begun.phones[2]
+                .incoming(0, DEADLINE)
+                .expect("it rings there");
+            hears(&begun.calls[0], MUSIC_HZ, "music before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |_, begun| {
+            let again = rings_again(&begun.phones[2]);
+            again.answer();
+            begun.calls[1]
+                .ended(DEADLINE)
+                .expect("the first phone is let go");
+            Some([begun.calls[0].clone(), again])
+        },
+        records: &["answered"],
+    },
+    Row {
+        name: "is forwarded, and rings",
+        word: "ringing",
+        passes: None,
+        from: "1091",
+        begin: |scene| {
+            scene.command(&["extension", "forward", "1092", "--always", "1093"]);
+            let caller = scene.phone("1091", CALLER_HZ);
+            let called = scene.phone("1093", OTHER_HZ);
+            let call = caller.call(scene.dying, "1092");
+            called.incoming(0, DEADLINE).expect("it rings there");
+            Begun {
+                phones: vec![caller, called],
+                calls: vec![call],
+                asked: None,
+                callback: None,
+                connected: None,
+            }
+        },
+        meanwhile: nothing,
+        after: |_, begun| Some(answered_anew(begun)),
+        records: &["answered"],
+    },
+    Row {
+        name: "is answered, and the ACK is lost",
+        word: "bridged",
+        passes: None,
+        from: "1012",
+        begin: |scene| {
+            let caller = scene.phone("1012", CALLER_HZ);
+            caller.withhold_acks(true);
+            scene.rings(caller, "1013", AT_ONCE)
+        },
+        meanwhile: |begun| begun.phones[0].withhold_acks(false),
+        after: |_, begun| Some(begun.pair()),
+        records: &["answered"],
+    },
+    Row {
+        name: "is told something",
+        word: "announcing",
+        passes: None,
+        from: "5550004",
+        begin: |scene| scene.joins("5550004", "4004", "1024"),
+        meanwhile: nothing,
+        after: |_, begun| {
+            let told = begun.calls[0].ended(DEADLINE).expect("it ends after that");
+            assert!(told.ended_by_peer, "{told:?}");
+            None
+        },
+        records: &["rejected"],
+    },
+    Row {
+        name: "is greeted",
+        word: "queued",
+        passes: None,
+        from: "5550005",
+        begin: |scene| {
+            let begun = scene.joins("5550005", "4007", "1025");
+            hears(&begun.calls[0], GREETING_HZ, "the greeting before");
+            begun
+        },
+        meanwhile: nothing,
+        after: |scene, begun| {
+            hears(&begun.calls[0], MUSIC_HZ, "music after the greeting");
+            scene.signs_in("a7");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
+            offer.answer();
+            Some([begun.calls[0].clone(), offer])
+        },
+        records: &["answered"],
+    },
+];
+
+/// The call that rings at a phone within a short time.
+fn rings_now(phone: &Phone) -> Call {
+    eventually(LATE, "a phone rings", || {
+        let mut calls = phone.calls().into_iter();
+        calls.find(|call| call.view().phase == Phase::Ringing)
+    })
+}
+
+/// Checks that the phone which rang rings again.
+fn rings_again(phone: &Phone) -> Call {
+    let first = phone.incoming(0, DEADLINE).expect("as before");
+    first.ended(DEADLINE).expect("the first ringing is over");
+    rings_now(phone)
+}
+
+/// The same, and the phone then answers.
+fn answered_anew(begun: &Begun) -> [Call; 2] {
+    let again = rings_again(&begun.phones[1]);
+    again.answer();
+    assert!(
+        begun.calls[0].answered(DEADLINE),
+        "{:?}",
+        begun.calls[0].view()
+    );
+    [begun.calls[0].clone(), again]
+}
+
+impl Begun {
+    fn pair(&self) -> [Call; 2] {
+        [self.calls[0].clone(), self.calls[1].clone()]
+    }
+
+    fn hear_each_other(&self) {
+        hears(&self.calls[0], OTHER_HZ, "the caller hears");
+        hears(&self.calls[1], CALLER_HZ, "and is heard");
+    }
+}
+
+impl Scene {
+    fn phone(&self, user: &str, hz: u32) -> Phone {
+        let phone = Phone::new(phones(), user, &secret(user), hz);
+        assert_eq!(phone.register(self.living, 600), Some(200), "{user}");
+        phone
+    }
+
+    fn command(&self, words: &[&str]) {
+        let (code, _, err) = self.cluster.command(words);
+        assert_eq!(code, 0, "{words:?}: {err}");
+    }
+
+    fn signs_in(&self, agent: &str) {
+        self.command(&["agent", "sign-in", agent]);
+    }
+
+    /// A phone calls another one through the dying node.
+    fn dials(&self, from: &str, to: &str) -> Begun {
+        let caller = self.phone(from, CALLER_HZ);
+        self.rings(caller, to, Policy::Ring)
+    }
+
+    fn rings(&self, caller: Phone, to: &str, policy: Policy) -> Begun {
+        let called = self.phone(to, OTHER_HZ);
+        called.set_policy(policy);
+        let call = caller.call(self.dying, to);
+        let mut calls = vec![call];
+        let other = called.incoming(0, DEADLINE).expect("it rings there");
+        if matches!(policy, Policy::Answer { .. }) {
+            assert!(calls[0].answered(DEADLINE), "{:?}", calls[0].view());
+            calls.push(other);
+        }
+        Begun {
+            phones: vec![caller, called],
+            calls,
+            asked: None,
+            callback: None,
+            connected: None,
+        }
+    }
+
+    /// Two phones talk through the dying node.
+    fn talks(&self, from: &str, to: &str) -> Begun {
+        let begun = self.rings(self.phone(from, CALLER_HZ), to, AT_ONCE);
+        begun.hear_each_other();
+        begun
+    }
+
+    /// A phone calls a number of the exchange through the dying node. Returns the phone of the
+    /// agent.
+    fn joins(&self, from: &str, to: &str, agent: &str) -> Begun {
+        let caller = Phone::new(phones(), from, "", CALLER_HZ);
+        let agent = self.phone(agent, OTHER_HZ);
+        let call = caller.call(self.dying, to);
+        assert!(call.answered(DEADLINE), "{:?}", call.view());
+        Begun {
+            phones: vec![caller, agent],
+            calls: vec![call],
+            asked: None,
+            callback: None,
+            connected: None,
+        }
+    }
+
+    /// A caller requests a callback by key, and the dying node begins to call back. The nodes take
+    /// turns at that, so the callback is withdrawn and requested again until it is this node's
+    /// turn.
+    fn is_called_back(
+        &self,
+        from: &str,
+        to: &str,
+        (agent, extension): (&str, &str),
+        rung: fn([&Phone; 2]) -> &Phone,
+    ) -> Begun {
+        let caller = self.phone(from, CALLER_HZ);
+        let own = self.phone(extension, OTHER_HZ);
+        let api = self.cluster.any_api();
+        let (ring, callback) = eventually(TURNS, "the dying node calls back", || {
+            let call = caller.call(self.dying, to);
+            assert!(call.answered(DEADLINE), "{:?}", call.view());
+            hears(&call, MUSIC_HZ, "music");
+            call.audio().dial("1");
+            call.ended(DEADLINE).expect("the exchange hangs up");
+            let callback = eventually(DEADLINE, "the callback stands", || {
+                let rows = api.list("/v1/callbacks")?;
+                let row = rows.into_iter().find(|row| row["number"] == from)?;
+                row["id"].as_str().map(str::to_owned)
+            });
+            let phone = rung([&caller, &own]);
+            let before = phone.calls().len();
+            self.signs_in(agent);
+            let ring = phone.incoming(before, DEADLINE).expect("it rings");
+            let calls = api.list("/v1/calls").unwrap_or_default();
+            let mut calls = calls.iter();
+            let here = |row: &Value| node_number(&row["node"]) == Some(self.victim);
+            if calls.any(|row| row["to"] == from && here(row)) {
+                return Some((ring, callback));
+            }
+            self.command(&["callback", "cancel", &callback]);
+            ring.ended(DEADLINE).expect("it is taken back");
+            self.command(&["agent", "sign-out", agent]);
+            None
+        });
+        Begun {
+            phones: vec![caller, own],
+            calls: vec![ring],
+            asked: None,
+            callback: Some(callback.into()),
+            connected: None,
+        }
+    }
+
+    /// Brings a call into each of these states.
+    fn begin(&self, rows: &[&'static Row]) -> Vec<Begun> {
+        thread::scope(|scope| {
+            let begun = rows.iter().map(|row| {
+                scope.spawn(|| {
+                    let begun = (row.begin)(self);
+                    if row.passes.is_none() {
+                        eventually(
+                            DEADLINE,
+                            &format!("{}: it is {}", row.name, row.word),
+                            || (self.word(row)? == row.word).then_some(()),
+                        );
+                    }
+                    begun
+                })
+            });
+            results(begun.collect())
+        })
+    }
+
+    /// Both sides hold and resume, and one of them hangs up.
+    fn use_and_end(&self, row: &Row, pair: &[Call; 2], caller_ends: bool) {
+        let [caller, other] = pair;
+        for (call, hz) in [(caller, OTHER_HZ), (other, CALLER_HZ)] {
+            call.audio().forget();
+            hears(call, hz, row.name);
+        }
+        for (holder, held, hz) in [(caller, other, CALLER_HZ), (other, caller, OTHER_HZ)] {
+            assert_eq!(holder.hold(), Some(200), "{}", row.name);
+            hears(held, MUSIC_HZ, "who is held hears music");
+            assert_eq!(holder.resume(), Some(200), "{}", row.name);
+            hears(held, hz, "and then the other again");
+        }
+        let (ends, told) = if caller_ends {
+            (caller, other)
+        } else {
+            (other, caller)
+        };
+        ends.hang_up();
+        told.ended(DEADLINE).expect("the other side is told");
+    }
+
+    /// Checks that the records are as many as expected, and that the talk in the last one matches
+    /// the phones.
+    fn check_records(&self, row: &Row, begun: &Begun, pair: Option<&[Call; 2]>) {
+        let own = |record: &Value| match &begun.callback {
+            Some(id) => record["callback"] == *id,
+            None => record["from"] == row.from,
+        };
+        let what = format!("{}: {} records", row.name, row.records.len());
+        let records = eventually(LATE, &what, || {
+            let all = self.cluster.any_api().cdrs()?;
+            let own: Vec<Value> = all.into_iter().filter(own).collect();
+            (own.len() >= row.records.len()).then_some(own)
+        });
+        let endings: Vec<&str> = records
+            .iter()
+            .filter_map(|record| record["disposition"].as_str())
+            .collect();
+        assert_eq!(endings, row.records, "{}: {records:#?}", row.name);
+        let Some([caller, other]) = pair else { return };
+        let began = [caller, other].map(|call| call.view().answered);
+        let ended = [caller, other].map(|call| call.view().ended);
+        let (began, ended) = (
+            began.into_iter().chain([begun.connected]).flatten().max(),
+            ended.into_iter().flatten().max(),
+        );
+        let talked = ended.zip(began).map(|(ended, began)| ended - began);
+        let talked = u64::try_from(talked.expect("they talked").as_millis()).expect("not long");
+        let record = records.last().expect("there is a record");
+        let recorded = record["talk_ms"].as_u64().expect("a talk is recorded");
+        // Without the talks that a transfer ended.
+        let before = record["transfers"].as_array().into_iter().flatten();
+        let before = before.filter_map(|one| one["talk_ms"].as_u64());
+        let recorded = recorded - before.sum::<u64>();
+        assert!(
+            recorded.abs_diff(talked) < TRUE_MS,
+            "{}: talked {talked} ms, {recorded} recorded: {record:#}",
+            row.name
+        );
+    }
+
+    /// The state of a row's call in lists.
+    fn word(&self, row: &Row) -> Option<String> {
+        state_of(row, &self.cluster.any_api().list("/v1/calls")?)
+    }
+
+    /// Checks that each queue counted each caller once, and no caller was lost or missed.
+    fn check_figures(&self) {
+        let figures = self.cluster.any_api().list("/v1/figures");
+        for row in figures.expect("a node answers") {
+            let count = |name: &str| row[name].as_u64().unwrap_or(0);
+            let served = count("answered") + count("callback_taken");
+            assert_eq!(count("offered"), served, "{row:#}");
+            let lost = count("missed") + count("abandoned") + count("node_lost");
+            assert_eq!(lost, 0, "{row:#}");
+        }
+    }
+}
+
+fn state_of(row: &Row, calls: &[Value]) -> Option<String> {
+    // A customer who is called back is the one who is called.
+    let own = |end: &str| calls.iter().find(|call| call[end] == row.from);
+    let call = own("from").or_else(|| own("to"))?;
+    call["state"].as_str().map(str::to_owned)
+}
+
+/// The results of threads, in order. Waits for all of them, so that each fault is printed.
+fn results<T>(threads: Vec<thread::ScopedJoinHandle<'_, T>>) -> Vec<T> {
+    let results: Vec<_> = threads.into_iter().map(|one| one.join()).collect();
+    let is_well = results.iter().all(Result::is_ok);
+    assert!(is_well, "a state did not go as expected; see above");
+    results.into_iter().flatten().collect()
+}
+
+/// Checks that every state in the interface has a row.
+fn check_rows(cluster: &Apart) {
+    let described = cluster.any_api().get("/v1/openapi.json");
+    let described = described.expect("a node answers").json;
+    let words = described["components"]["schemas"]["CallState"]["enum"].as_array();
+    let words: BTreeSet<&str> = words
+        .expect("the states of calls are described")
+        .iter()
+        .filter_map(Value::as_str)
+        .collect();
+    let rows: BTreeSet<&str> = rows().map(|row| row.word).collect();
+    assert_eq!(words, rows, "each state has a row, each row a state");
+}
+
+fn every_state_outlives_its_node(takeover: Takeover) {
+    let more = (1_070..=1_099).map(|n: u32| format!("{n},{}\n", secret(&n.to_string())));
+    let passwords: String = std::iter::once(passwords()).chain(more).collect();
+    let Some(cluster) = Apart::start(site::site(takeover).text(), &passwords) else {
+        return;
+    };
+    check_rows(&cluster);
+    let victim = cluster.leader();
+    let holder = |at: SocketAddr| {
+        let nodes = cluster.any_api().list("/v1/nodes").unwrap_or_default();
+        let holds = |row: &&Value| {
+            let held = row["service_addresses"].as_array();
+            held.is_some_and(|held| held.iter().any(|one| *one == at.ip().to_string()))
+        };
+        nodes
+            .iter()
+            .find(holds)
+            .and_then(|row| node_number(&row["id"]))
+    };
+    let services: Vec<SocketAddr> = match takeover {
+        Takeover::Address => (1..=3).map(moving).collect(),
+        Takeover::Reinvite => (1..=3).map(service).collect(),
+    };
+    let held = |by_victim: bool| {
+        let at = services
+            .iter()
+            .find(|at| (holder(**at) == Some(victim.into())) == by_victim);
+        *at.expect("each node holds an address")
+    };
+    let (dying, living) = (held(true), held(false));
+    let mut scene = Scene {
+        cluster,
+        takeover,
+        victim: victim.into(),
+        dying,
+        living,
+    };
+    scene.command(&["hours", "close", "office", "--for", "1h"]);
+    let all: Vec<&Row> = rows().collect();
+    let (slow, others) = all.split_at(SLOW);
+    let (others, last) = others.split_at(others.len() - SHORT_LIVED);
+    let begun = [slow, others, last].map(|rows| scene.begin(rows));
+    let mut begun: Vec<Begun> = begun.into_iter().flatten().collect();
+    for call in begun.iter().flat_map(|begun| &begun.calls) {
+        call.audio().reset();
+    }
+    // A single request, because the short-lived states end within seconds.
+    let calls = scene.cluster.any_api().list("/v1/calls");
+    let calls = calls.expect("a node answers");
+    for row in rows().filter(|row| row.passes.is_none()) {
+        let word = state_of(row, &calls);
+        assert_eq!(word.as_deref(), Some(row.word), "{} still", row.name);
+    }
+    for (row, begun) in rows().zip(&begun) {
+        row.passes.inspect(|passes| passes(begun));
+    }
+    let killed_at = scene.cluster.kill(victim);
+    // Sound from before must not pass for sound after the death.
+    for call in begun.iter().flat_map(|begun| &begun.calls) {
+        call.audio().forget();
+    }
+    for (row, begun) in rows().zip(&mut begun) {
+        (row.meanwhile)(begun);
+    }
+    println!(
+        "{takeover:?}: node {victim}, the leader, is killed under {} calls",
+        rows().count()
+    );
+    let scene = &scene;
+    let pairs = thread::scope(|scope| {
+        let rows = rows().zip(&mut begun).enumerate();
+        let goes_on = rows.map(|(number, (row, begun))| {
+            scope.spawn(move || {
+                let pair = (row.after)(scene, begun);
+                if let Some(pair) = &pair {
+                    scene.use_and_end(row, pair, number % 2 == 0);
+                }
+                let took = killed_at.elapsed().as_millis();
+                println!("  {:<38} {took:>6} ms", row.name);
+                pair
+            })
+        });
+        results(goes_on.collect())
+    });
+    for ((row, begun), pair) in rows().zip(&begun).zip(&pairs) {
+        scene.check_records(row, begun, pair.as_ref());
+    }
+    eventually(LATE, "no call is left", || {
+        scene
+            .cluster
+            .any_api()
+            .list("/v1/calls")?
+            .is_empty()
+            .then_some(())
+    });
+    scene.check_figures();
+    assert!(
+        scene.cluster.panics().is_empty(),
+        "{:#?}",
+        scene.cluster.panics()
+    );
+}
+
+#[test]
+fn every_state_outlives_its_node_where_addresses_move() {
+    every_state_outlives_its_node(Takeover::Address);
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn every_state_outlives_its_node_where_phones_are_told() {
+    every_state_outlives_its_node(Takeover::Reinvite);
+}

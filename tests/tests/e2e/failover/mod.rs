@@ -1,0 +1,15 @@
+//! Calls that outlive their node.
+
+mod actors;
+pub(crate) mod chaos;
+mod floating_addresses;
+mod leg_recovery;
+mod matrix;
+mod networks;
+pub(crate) mod node_kill;
+mod power_loss;
+mod reconnect;
+pub(crate) mod reinvite;
+mod takeover;
+mod two_sites;
+mod unresponsive_phones;

@@ -1,0 +1,502 @@
+//! A node dies: its calls go on at the new holders of its addresses, with their audio, queue
+//! positions and records. All other calls notice nothing.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_tests::api::Api;
+use strowger_tests::cluster::{Cluster, GREETING_HZ, MUSIC_HZ, node_number};
+use strowger_tests::latency;
+use strowger_tests::phone::{Call, Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually, within_time};
+use strowger_tests::sipp::{Sipp, authentication};
+
+/// On an idle machine, all service addresses take new calls this long after a kill.
+pub(crate) const OUTAGE_MAX: Duration = Duration::from_secs(1);
+/// How long audio is watched across a kill.
+const WATCH: Duration = Duration::from_secs(4);
+
+/// Two phones in a call through one node.
+struct Pair {
+    node: u64,
+    number: String,
+    call: Call,
+    other: Call,
+    phones: (Phone, Phone),
+}
+
+/// A caller who waits in the queue, through one node.
+struct Waiting {
+    number: String,
+    call: Call,
+    _phone: Phone,
+}
+
+fn local(last: u8) -> IpAddr {
+    IpAddr::from([127, 0, 0, last])
+}
+
+/// The service addresses, and the node that holds each.
+fn holders(cluster: &Cluster) -> BTreeMap<SocketAddr, u64> {
+    cluster
+        .sip()
+        .iter()
+        .map(|&address| (address, cluster.holder(address)))
+        .collect()
+}
+
+fn addresses_of(holders: &BTreeMap<SocketAddr, u64>, node: u64) -> Vec<SocketAddr> {
+    holders
+        .iter()
+        .filter(|(_, holder)| **holder == node)
+        .map(|(address, _)| *address)
+        .collect()
+}
+
+/// Phones for extensions 1010 + 2n and 1011 + 2n, in a call through `node`.
+fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u32) -> Pair {
+    let server = *addresses_of(holders, node)
+        .first()
+        .expect("every node holds an address");
+    let users = [1_008 + 2 * n, 1_009 + 2 * n].map(|user| user.to_string());
+    let phone = |user: &str, hz| {
+        let phone = Phone::new(local(76), user, &cluster.password(user), hz);
+        assert_eq!(phone.register(server, 600), Some(200), "{user} at {server}");
+        phone
+    };
+    let (a, b) = (phone(&users[0], 440), phone(&users[1], 620));
+    b.set_policy(Policy::Answer {
+        after: Duration::ZERO,
+        talk: None,
+    });
+    let call = a.call(server, &users[1]);
+    assert!(
+        call.answered(DEADLINE),
+        "{} calls {}: {:?}",
+        users[0],
+        users[1],
+        call.view()
+    );
+    let other = b.incoming(0, DEADLINE).expect("it was answered there");
+    call.wait(DEADLINE, |_| call.audio().hears(620))
+        .expect("the caller hears the called");
+    other
+        .wait(DEADLINE, |_| other.audio().hears(440))
+        .expect("the called hears the caller");
+    Pair {
+        node,
+        number: users[0].clone(),
+        call,
+        other,
+        phones: (a, b),
+    }
+}
+
+/// An address for one caller, because few strangers may call from the same one at once.
+fn stranger(place: u64) -> IpAddr {
+    IpAddr::from([127, 0, 1, u8::try_from(place).expect("few callers")])
+}
+
+/// A caller in the queue, through `node`.
+fn waiting(holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u32) -> Waiting {
+    let server = *addresses_of(holders, node)
+        .last()
+        .expect("every node holds an address");
+    let number = format!("555{node}{n:03}");
+    let phone = Phone::new(stranger(20 + 10 * node + u64::from(n)), &number, "", 440);
+    let call = phone.call(server, "4008");
+    assert!(
+        call.answered(DEADLINE),
+        "{number} at {server}: {:?}",
+        call.view()
+    );
+    Waiting {
+        number,
+        call,
+        _phone: phone,
+    }
+}
+
+/// The numbers of the waiting callers, ordered by position.
+fn queue_order(api: &Api) -> Option<Vec<String>> {
+    let calls = api.list("/v1/calls")?;
+    let mut queued: Vec<(u64, String)> = calls
+        .iter()
+        .filter_map(|call| {
+            Some((
+                call["position"].as_u64()?,
+                call["from"].as_str()?.to_owned(),
+            ))
+        })
+        .collect();
+    queued.sort();
+    Some(queued.into_iter().map(|(_, from)| from).collect())
+}
+
+fn order_of(order: &[String], wanted: &[String]) -> Vec<String> {
+    order
+        .iter()
+        .filter_map(|from| wanted.iter().find(|number| from.contains(number.as_str())))
+        .cloned()
+        .collect()
+}
+
+/// How long after the kill each service address took a new call.
+fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)> {
+    let mut threads = Vec::new();
+    for (index, &address) in cluster.sip().iter().enumerate() {
+        threads.push(std::thread::spawn(move || {
+            let number = format!("556{index:04}");
+            let place = 1 + u64::try_from(index).expect("small");
+            let phone = Phone::new(stranger(place), &number, "", 440);
+            // An impatient caller: dials again every 200 ms until one call is answered.
+            let mut calls: Vec<Call> = Vec::new();
+            let answered = within_time(DEADLINE, || {
+                if calls
+                    .last()
+                    .is_none_or(|c| c.view().began.elapsed() >= Duration::from_millis(200))
+                {
+                    calls.push(phone.call(address, "4008"));
+                }
+                calls.iter().filter_map(|call| call.view().answered).min()
+            });
+            for call in &calls {
+                call.hang_up();
+            }
+            // Late answers to the other attempts are hung up as well.
+            within_time(Duration::from_secs(3), || {
+                calls.iter().for_each(Call::hang_up);
+                calls
+                    .iter()
+                    .all(|call| call.view().ended.is_some())
+                    .then_some(())
+            });
+            (
+                address,
+                answered.map_or(DEADLINE, |at| at.saturating_duration_since(killed_at)),
+            )
+        }));
+    }
+    threads
+        .into_iter()
+        .map(|thread| thread.join().expect("it asserts nothing"))
+        .collect()
+}
+
+/// Kills one node under load, checks all promises, and starts it again.
+fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
+    let held = holders(cluster);
+    let leads = cluster.leader() == victim;
+    println!(
+        "killing node {victim}{}",
+        if leads { ", the leader" } else { "" }
+    );
+    for address in addresses_of(&held, victim) {
+        register_over_tcp(cluster, address);
+    }
+    let pairs: Vec<Pair> = (1..=3)
+        .map(|n| pair(cluster, &held, u64::from(n), n))
+        .collect();
+    // One after the other, so that they are in the queue in the order of this list.
+    let callers: Vec<Waiting> = (0..2)
+        .flat_map(|n| (1..=3).map(move |node| (node, n)))
+        .map(|(node, n)| waiting(&held, node, n))
+        .collect();
+    let all: Vec<String> = callers.iter().map(|caller| caller.number.clone()).collect();
+    let survivor_api = cluster.api(if victim == 1 { 2 } else { 1 });
+    eventually(DEADLINE, "all callers wait in order", || {
+        (order_of(&queue_order(&survivor_api)?, &all) == all).then_some(())
+    });
+    for pair in &pairs {
+        pair.call.audio().reset();
+        pair.other.audio().reset();
+    }
+
+    let killed_at = cluster.kill(victim);
+    for (address, outage) in outages(cluster, killed_at) {
+        assert!(outage < DEADLINE, "{address} takes no new call");
+        latency::record(&format!("  {address} takes a new call"), outage, OUTAGE_MAX);
+    }
+
+    check_audio(&pairs, victim, killed_at);
+    check_taken_over(&pairs, victim);
+    let order = order_of(
+        &queue_order(&survivor_api).expect("a survivor answers"),
+        &all,
+    );
+    assert_eq!(order, all, "waiting callers keep their order");
+    for caller in &callers {
+        let ended = caller.call.view().ended.is_some();
+        assert!(!ended, "{} was cut off", caller.number);
+        // They heard the greeting before the kill, and must not hear it again.
+        assert!(!caller.call.audio().hears(GREETING_HZ));
+        caller.call.audio().forget();
+        caller
+            .call
+            .wait(DEADLINE, |_| caller.call.audio().hears(MUSIC_HZ))
+            .unwrap_or_else(|| panic!("{} hears no music", caller.number));
+    }
+    println!(
+        "  all {} waiting callers kept their order and hear music",
+        callers.len()
+    );
+    check_registrations(cluster, &survivor_api, &pairs);
+    let lost = addresses_of(&held, victim);
+    for address in &lost {
+        register_over_tcp(cluster, *address);
+    }
+    println!("  phones over TCP reconnect and register at {lost:?}");
+
+    for pair in &pairs {
+        pair.call.hang_up();
+        for phone in [&pair.phones.0, &pair.phones.1] {
+            assert_eq!(
+                phone.register(cluster.service(0), 0),
+                Some(200),
+                "unregisters"
+            );
+        }
+    }
+    for caller in &callers {
+        caller.call.hang_up();
+    }
+    eventually(DEADLINE, "the queue is empty again", || {
+        queue_order(&survivor_api)?.is_empty().then_some(())
+    });
+    check_records(&survivor_api, &pairs, &callers, round);
+    cluster.restart(victim);
+    rejoin(cluster, victim);
+}
+
+/// Checks that calls through the other nodes lost no packet.
+fn check_audio(pairs: &[Pair], victim: u64, killed_at: Instant) {
+    // Watch long enough to see losses shortly after the kill.
+    std::thread::sleep(WATCH.saturating_sub(killed_at.elapsed()));
+    for pair in pairs.iter().filter(|pair| pair.node != victim) {
+        let both = [
+            ("caller", &pair.call, &pair.other),
+            ("called", &pair.other, &pair.call),
+        ];
+        for (end, call, far) in both {
+            let sent = far.audio().counts().sent;
+            let counts = call.audio().counts();
+            println!(
+                "  node {}: the {end} received {} of {sent} packets, lost {}, longest gap {} ms",
+                pair.node,
+                counts.received,
+                counts.lost,
+                counts.gap_max.as_millis()
+            );
+            assert_eq!(counts.lost, 0, "{} lost packets: {counts:?}", pair.number);
+            assert_eq!(counts.source_changes, 0, "{}: {counts:?}", pair.number);
+            // The two ends were not reset at exactly the same time, and packets are on their way.
+            assert!(
+                counts.received + 10 >= sent,
+                "{} of {sent}",
+                counts.received
+            );
+        }
+    }
+}
+
+/// Checks that the calls of the dead node go on: both ends hear each other, and can hold and
+/// resume.
+fn check_taken_over(pairs: &[Pair], victim: u64) {
+    for pair in pairs.iter().filter(|pair| pair.node == victim) {
+        let ends = [("caller", &pair.call, 620), ("called", &pair.other, 440)];
+        for (end, call, hz) in ends {
+            let counts = call.audio().counts();
+            println!(
+                "  node {victim}, dead: the {end} heard nothing for {} ms",
+                counts.gap_max.as_millis()
+            );
+            call.audio().forget();
+            call.wait(DEADLINE, |_| call.audio().hears(hz))
+                .unwrap_or_else(|| panic!("the {end} of {} hears nothing", pair.number));
+            assert!(call.view().ended.is_none(), "{}", pair.number);
+        }
+        assert_eq!(pair.call.hold(), Some(200), "the caller holds");
+        assert_eq!(pair.call.resume(), Some(200), "the caller resumes");
+        assert_eq!(pair.other.hold(), Some(200), "the called holds");
+        assert_eq!(pair.other.resume(), Some(200), "the called resumes");
+        for (end, call, hz) in ends {
+            call.audio().forget();
+            call.wait(DEADLINE, |_| call.audio().hears(hz))
+                .unwrap_or_else(|| panic!("the {end} hears nothing after the hold"));
+        }
+    }
+}
+
+/// Checks that every call of this round and of earlier ones has one record, wherever it ended.
+fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
+    let talked = pairs.iter().map(|pair| (&pair.number, "answered"));
+    let waited = callers.iter().map(|caller| (&caller.number, "abandoned"));
+    for (number, disposition) in talked.chain(waited) {
+        let rows: Vec<Value> = eventually(DEADLINE, &format!("{number} has its record"), || {
+            let rows = api.cdrs()?;
+            let own: Vec<Value> = rows
+                .into_iter()
+                .filter(|row| {
+                    row["from"]
+                        .as_str()
+                        .is_some_and(|from| from.contains(number.as_str()))
+                })
+                .filter(|row| row["disposition"] == disposition)
+                .collect();
+            (own.len() >= round).then_some(own)
+        });
+        assert_eq!(rows.len(), round, "{number}: {rows:#?}");
+    }
+    println!("  one record for each call");
+}
+
+/// Checks that all registrations still exist, and the phones can be called.
+fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
+    let rows = api.list("/v1/registrations").expect("a survivor answers");
+    for pair in pairs {
+        let found = rows.iter().any(|row| {
+            row["extension"]
+                .as_str()
+                .is_some_and(|extension| extension.contains(&pair.number))
+        });
+        assert!(found, "{} is registered no more: {rows:#?}", pair.number);
+    }
+    let caller = Phone::new(local(79), "1020", &cluster.password("1020"), 700);
+    for pair in pairs {
+        let phone = &pair.phones.0;
+        let before = phone.calls().len();
+        phone.set_policy(Policy::Answer {
+            after: Duration::ZERO,
+            talk: None,
+        });
+        let call = caller.call(cluster.service(0), &pair.number);
+        assert!(
+            call.answered(DEADLINE),
+            "{} cannot be called: {:?}",
+            pair.number,
+            call.view()
+        );
+        phone
+            .incoming(before, DEADLINE)
+            .expect("it was answered there");
+        call.hang_up();
+    }
+    println!(
+        "  all {} registrations survive and can be called",
+        pairs.len()
+    );
+}
+
+/// A phone connects over TCP and registers, like one whose connection was lost.
+fn register_over_tcp(cluster: &Cluster, address: SocketAddr) {
+    // A new connection needs a new port, since the system may block the old pair of ports for
+    // long.
+    static PORT: AtomicU16 = AtomicU16::new(6_200);
+    let port = PORT.fetch_add(1, Ordering::Relaxed);
+    // The number of contacts for each extension is limited, so these registrations use several
+    // extensions.
+    let user = (1_001 + port % 7).to_string();
+    let secret = cluster.password(&user);
+    let counts = Sipp::new("register", (local(80), port).into())
+        .tcp()
+        .to(address, "0")
+        .rows([format!("{user};{}", authentication(&user, &secret))])
+        .timeout(Duration::from_secs(10))
+        .run();
+    assert_eq!(
+        (counts.code, counts.successful),
+        (0, 1),
+        "{address}: {counts:?}"
+    );
+}
+
+/// Checks that the node serves again, with the same state as the others.
+fn rejoin(cluster: &Cluster, number: u64) {
+    let began = Instant::now();
+    eventually(
+        Duration::from_secs(30),
+        "the killed node catches up",
+        || {
+            let nodes = cluster.api(number).list("/v1/nodes")?;
+            let own = nodes
+                .iter()
+                .find(|node| node_number(&node["id"]) == Some(number))?;
+            let role = own["role"].as_str()?;
+            let caught_up = own["state"] == "up" && role != "learner" && own["lag"].as_u64()? <= 2;
+            caught_up.then_some(())
+        },
+    );
+    eventually(
+        Duration::from_secs(30),
+        "every node holds an address again",
+        || {
+            let held = holders(cluster);
+            (1..=3)
+                .all(|node| held.values().any(|holder| *holder == node))
+                .then_some(())
+        },
+    );
+    println!(
+        "  node {number} rejoined and caught up in {} ms",
+        began.elapsed().as_millis()
+    );
+}
+
+/// Kills so many nodes in turn, the leader first.
+fn die_in_turn(count: usize) {
+    let mut cluster = Cluster::start("basic.toml");
+    let leader = cluster.leader();
+    let others = (1..=3).filter(|&node| node != leader);
+    let victims = std::iter::once(leader).chain(others).take(count);
+    for (victim, round) in victims.zip(1..) {
+        kill_and_check(&mut cluster, victim, round);
+    }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn leader_and_another_node_die_under_load() {
+    die_in_turn(2);
+}
+
+#[test]
+#[ignore = "make test-long PART=load"]
+fn each_node_in_turn_dies_under_load() {
+    die_in_turn(3);
+}
+
+#[test]
+fn the_demo_ends_in_time_and_resumes_where_it_was() {
+    let mut cluster = Cluster::start("basic.toml");
+    let phone = Phone::new(local(79), "1003", &cluster.password("1003"), 440);
+    assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+    let began = Instant::now();
+    assert_eq!(cluster.stop(), Some(0), "SIGTERM ends the demo with 0");
+    // The interface promises this, and the demo kills its nodes after 8 s.
+    assert!(
+        began.elapsed() <= Duration::from_secs(10),
+        "{:?}",
+        began.elapsed()
+    );
+    for number in 1..=3 {
+        let log = cluster.log(number);
+        let ending = log
+            .iter()
+            .skip_while(|event| event["fields"]["message"] != "shutting down");
+        let ending: Vec<_> = ending.collect();
+        assert!(!ending.is_empty(), "node {number} says that it ends");
+        let is_calm = |level: &str| !["WARN", "ERROR"].contains(&level);
+        let mut levels = ending.iter().filter_map(|event| event["level"].as_str());
+        assert!(levels.all(is_calm), "node {number}: {ending:#?}");
+    }
+    for api in cluster.apis() {
+        assert!(
+            api.get("/health/live").is_err(),
+            "{} still answers",
+            api.base()
+        );
+    }
+}

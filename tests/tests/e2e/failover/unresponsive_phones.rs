@@ -1,0 +1,210 @@
+//! Phones that do not follow their call to another address at once, or not at all: each row of
+//! the table for `takeover = "reinvite"` in docs/operators/high-availability.md.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use strowger_tests::apart::site::passwords;
+use strowger_tests::apart::{Apart, service};
+use strowger_tests::cluster::node_number;
+use strowger_tests::phone::{Call, Changes, Phone};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use crate::failover::reinvite::{answers, hears, phone, site};
+
+/// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed, but not until a redial.
+const SLOW: Duration = Duration::from_secs(3);
+
+/// A call with such a phone.
+struct Talk {
+    number: String,
+    phone: Phone,
+    /// Caller and called party.
+    ends: [Call; 2],
+}
+
+impl Talk {
+    /// The call continues in a new dialog, in which the phone then hangs up.
+    fn assert_redialled(&self, cluster: &Apart) {
+        let redial = self.phone.incoming(1, DEADLINE).expect("a second INVITE");
+        hears(&redial, 440, &self.number);
+        self.ends[0].audio().forget();
+        hears(&self.ends[0], 620, &self.number);
+        redial.hang_up();
+        self.ends[0].ended(DEADLINE).expect("the caller gets a BYE");
+        one_record(cluster, &self.number);
+    }
+
+    /// The caller calls through the node that is to die, and the phone at `number` behaves like this when it
+    /// is told of the move.
+    fn begin(
+        caller: &Phone,
+        [dying, living]: [SocketAddr; 2],
+        number: &str,
+        changes: Changes,
+    ) -> Self {
+        let called = phone(living, number, 620);
+        answers(&called);
+        called.set_changes(changes);
+        let call = caller.call(dying, number);
+        assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
+        let other = called.incoming(0, DEADLINE).expect("it was answered there");
+        hears(&call, 620, number);
+        hears(&other, 440, number);
+        Self {
+            number: number.to_owned(),
+            phone: called,
+            ends: [call, other],
+        }
+    }
+}
+
+/// Checks that the call leaves one record.
+pub(crate) fn one_record(cluster: &Apart, number: &str) {
+    let own = |row: &Value| row["to"] == number;
+    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
+        let rows: Vec<Value> = cluster.any_api().cdrs()?.into_iter().filter(own).collect();
+        (!rows.is_empty()).then_some(rows)
+    });
+    assert_eq!(rows.len(), 1, "{rows:#?}");
+    assert_eq!(rows[0]["disposition"], "answered", "{rows:#?}");
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn phones_that_refuse_the_move_are_asked_again_or_ended() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let victim = cluster.leader();
+    let (dying, living) = (service(victim), service(victim % 3 + 1));
+    let caller = phone(living, "1001", 440);
+    let kinds = [
+        ("1002", Changes::Refused(491, 3)),
+        ("1003", Changes::Refused(500, 2)),
+        ("1004", Changes::Refused(403, 1)),
+        ("1005", Changes::Refused(488, 1)),
+        ("1006", Changes::Refused(481, 1)),
+    ];
+    let talks =
+        kinds.map(|(number, changes)| Talk::begin(&caller, [dying, living], number, changes));
+
+    println!("node {victim} is killed; none of the others can have its address");
+    for end in talks.iter().flat_map(|talk| &talk.ends) {
+        end.audio().forget();
+    }
+    let killed_at: Instant = cluster.kill(victim);
+    let [changing, failing, forbidding, unable, forgetful] = &talks;
+
+    for (talk, status) in [(forbidding, 403), (unable, 488)] {
+        talk.assert_redialled(&cluster);
+        let logged = cluster.numbers().any(|number| {
+            let mut lines = cluster.log(number).into_iter();
+            lines.any(|line| {
+                line["fields"]["code"] == "SW0303" && line["fields"]["status"] == status
+            })
+        });
+        assert!(logged, "SW0303 names {status}");
+        println!(
+            "{} refused with {status}: redialled, and the log says so",
+            talk.number
+        );
+    }
+    let told = forgetful.ends[0]
+        .ended(DEADLINE)
+        .expect("the caller is told");
+    assert!(told.ended_by_peer, "{told:?}");
+    one_record(&cluster, &forgetful.number);
+    println!("{} knew its call no more: ended", forgetful.number);
+
+    for (talk, refusals) in [(changing, 3), (failing, 2)] {
+        for (end, hz) in talk.ends.iter().zip([620, 440]) {
+            hears(end, hz, &talk.number);
+        }
+        let seen = talk.phone.changes_seen();
+        assert!(seen > refusals, "{}: {seen} changes", talk.number);
+        println!(
+            "{} was told {seen} times and talks on after {} ms",
+            talk.number,
+            killed_at.elapsed().as_millis()
+        );
+    }
+    assert_eq!(changing.ends[1].hold(), Some(200), "hold works");
+    assert_eq!(changing.ends[1].resume(), Some(200), "and resume");
+    for talk in [changing, failing] {
+        talk.ends[1].hang_up();
+        talk.ends[0].ended(DEADLINE).expect("the caller is told");
+        one_record(&cluster, &talk.number);
+    }
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "make test-long PART=scenarios"]
+fn phone_that_never_hears_of_the_move_is_redialled() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let victim = cluster.leader();
+    let places = [victim, victim % 3 + 1].map(service);
+    let caller = phone(places[1], "1001", 440);
+    let behind = Talk::begin(&caller, places, "1007", Changes::Unheard);
+    cluster.kill(victim);
+    behind.assert_redialled(&cluster);
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn phone_busy_with_offer_of_dead_node_is_asked_again() {
+    let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
+        return;
+    };
+    let caller = phone(service(1), "1001", 440);
+    let called = phone(service(1), "1002", 620);
+    answers(&called);
+    called.set_changes(Changes::Slow(SLOW));
+    let call = caller.call(service(1), "1002");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let other = called.incoming(0, DEADLINE).expect("it was answered there");
+    let ends = [(&call, 620), (&other, 440)];
+    for (end, hz) in ends {
+        hears(end, hz, "before");
+    }
+
+    let drained = cluster.id(1).to_string();
+    let (code, _, err) = cluster.command(&["node", "drain", &drained, "--within-s", "0"]);
+    assert!(code == 0 || err.contains("SW0913"), "{err}");
+    let holder = eventually(DEADLINE, "another node has the call, and says so", || {
+        let calls = cluster.any_api().list("/v1/calls")?;
+        let holder = node_number(&calls.first()?["node"])?;
+        (holder != cluster.id(1) && called.changes_seen() == 1).then_some(holder)
+    });
+    let victim = cluster.machine(holder).expect("one of them");
+    println!("node {victim} is killed while its offer waits for an answer");
+    let killed_at = cluster.kill(victim);
+    eventually(DEADLINE, "the next offer comes too early", || {
+        (called.changes_seen() > 1 && killed_at.elapsed() < SLOW).then_some(())
+    });
+    for (end, _) in ends {
+        end.audio().forget();
+    }
+    for (end, hz) in ends {
+        hears(end, hz, "after");
+    }
+    println!(
+        "both hear each other after {} ms and {} offers",
+        killed_at.elapsed().as_millis(),
+        called.changes_seen()
+    );
+    called.set_changes(Changes::Taken);
+    for (end, _) in ends {
+        assert_eq!(end.hold(), Some(200), "hold works");
+        assert_eq!(end.resume(), Some(200), "and resume");
+    }
+    other.hang_up();
+    call.ended(DEADLINE).expect("the caller is told");
+    one_record(&cluster, "1002");
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

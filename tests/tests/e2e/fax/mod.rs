@@ -1,0 +1,4 @@
+//! Fax.
+
+mod pass_through;
+pub(crate) mod server;

@@ -1,0 +1,5 @@
+//! Load and size.
+
+mod overload;
+mod registration_storm;
+mod size;

@@ -1,0 +1,8 @@
+//! Codecs, encryption and the RTP relay.
+
+pub(crate) mod g722;
+mod kernel_relay;
+pub(crate) mod mixes;
+mod quality;
+mod rtp_sources;
+mod srtp;

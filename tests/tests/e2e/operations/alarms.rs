@@ -1,0 +1,266 @@
+//! Alarms: a carrier that dies, a full trunk, callers without an agent, a drained and a dead
+//! node raise alarms at every node, and these end with their cause.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+/// The alarms with this code, as node `asked` reports them.
+fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
+    let mut alarms = cluster.api(asked).list("/v1/alarms")?;
+    alarms.retain(|alarm| alarm["code"] == code);
+    Some(alarms)
+}
+
+pub(crate) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
+    let alarm = eventually(
+        DEADLINE,
+        &format!("{code} is an alarm at node {asked}"),
+        || {
+            let mut alarms = alarms(cluster, asked, code)?;
+            assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
+            alarms.pop()
+        },
+    );
+    println!("{alarm}");
+    assert!(
+        alarm["since_at"]
+            .as_str()
+            .is_some_and(|at| at.ends_with('Z'))
+    );
+    assert!(alarm["next"].as_str().is_some_and(|next| !next.is_empty()));
+    alarm
+}
+
+pub(crate) fn is_over(cluster: &Cluster, asked: u64, code: &str) {
+    eventually(DEADLINE, &format!("{code} is over at node {asked}"), || {
+        alarms(cluster, asked, code)?.is_empty().then_some(())
+    });
+}
+
+fn trunk(cluster: &Cluster, state: &str) {
+    eventually(DEADLINE, &format!("the trunk is {state}"), || {
+        let trunks = cluster.command_list(&["trunk", "list"]);
+        (trunks.first()?["state"] == state).then_some(())
+    });
+}
+
+fn doctor_is_content(cluster: &Cluster) -> bool {
+    cluster.command(&["doctor"]).0 == 0
+}
+
+#[test]
+fn dead_carrier_and_full_trunk_raise_alarms() {
+    let cluster = Cluster::start_with("trunk.toml", |folder| {
+        let path = folder.join("trunk.toml");
+        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let site = site.replace("qualify_s = 0", "qualify_s = 1");
+        let site = site.replace("channels = 60", "channels = 1");
+        std::fs::write(path, site).expect("a temporary folder");
+    });
+    trunk(&cluster, "down");
+    let carrier = "127.0.0.50:5070".parse().expect("an address");
+    let carrier = Phone::at(carrier, "carrier", "", 440);
+    trunk(&cluster, "up");
+    is_over(&cluster, 1, "SW0617");
+    eventually(DEADLINE, "nothing is wrong", || {
+        doctor_is_content(&cluster).then_some(())
+    });
+
+    carrier.set_policy(Policy::Silent);
+    trunk(&cluster, "down");
+    for node in 1..=3 {
+        assert_eq!(stands(&cluster, node, "SW0617")["severity"], "critical");
+    }
+    assert!(!doctor_is_content(&cluster));
+    carrier.set_policy(Policy::Answer {
+        after: Duration::ZERO,
+        talk: None,
+    });
+    trunk(&cluster, "up");
+    is_over(&cluster, 2, "SW0617");
+    let told = |words: &str| {
+        let log = cluster.log(1);
+        let mut lines = log.iter().map(Value::to_string);
+        lines.any(|line| line.contains("SW0617") && line.contains(words))
+    };
+    assert!(told("alarm"), "the log says when a carrier dies");
+    eventually(DEADLINE, "the log says that it is back", || {
+        told("alarm cleared").then_some(())
+    });
+
+    let address = "127.0.0.65".parse().expect("an address");
+    let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
+    assert_eq!(caller.register(cluster.service(0), 60), Some(200));
+    let call = caller.call(cluster.service(0), "95550001");
+    assert!(call.answered(DEADLINE));
+    assert_eq!(stands(&cluster, 3, "SW0616")["severity"], "critical");
+    call.hang_up();
+    is_over(&cluster, 3, "SW0616");
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn callers_without_agents_and_lost_nodes_raise_alarms() {
+    let mut cluster = Cluster::start("basic.toml");
+    let address = "127.0.0.65".parse().expect("an address");
+    let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
+    assert_eq!(caller.register(cluster.service(0), 60), Some(200));
+    let call = caller.call(cluster.service(0), "4008");
+    assert!(call.answered(DEADLINE), "the queue answers with music");
+    let alarm = stands(&cluster, 2, "SW0619");
+    assert_eq!(alarm["severity"], "critical", "nobody is signed in");
+    assert!(!doctor_is_content(&cluster));
+    assert_eq!(
+        cluster
+            .command(&["queue", "set", "main", "alarm_waiting=1"])
+            .0,
+        0
+    );
+    assert_eq!(
+        stands(&cluster, 2, "SW1223")["what"],
+        "queue main: 1 waiting (threshold 1)"
+    );
+    eventually(DEADLINE, "load and RTT are measured", || {
+        let nodes = cluster.api(2).list("/v1/nodes")?;
+        let is_measured = |gauge: &str| nodes.iter().any(|node| node["usage"][gauge].is_u64());
+        ["load_milli", "peer_rtt_us"]
+            .into_iter()
+            .all(is_measured)
+            .then_some(())
+    });
+    let dial = json!({"id": "1", "type": "call_dial", "extension": "1001", "to": "77777"});
+    let refusal = cluster
+        .api(2)
+        .post("/v1/commands", &dial)
+        .expect("a response")
+        .text;
+    assert!(
+        refusal.contains("no extension or route matches"),
+        "{refusal}"
+    );
+    call.hang_up();
+    is_over(&cluster, 2, "SW0619");
+    is_over(&cluster, 2, "SW1223");
+
+    let node = (1..=3).find(|node| *node != cluster.leader());
+    let node = node.expect("there are three");
+    let name = format!("node_{node}");
+    let other = node % 3 + 1;
+    assert_eq!(cluster.command(&["node", "drain", &name]).0, 0);
+    assert_eq!(stands(&cluster, other, "SW0615")["severity"], "warning");
+    assert_eq!(cluster.command(&["node", "undrain", &name]).0, 0);
+    is_over(&cluster, other, "SW0615");
+    cluster.kill(node);
+    let alarm = stands(&cluster, other, "SW0614");
+    assert_eq!(alarm["severity"], "critical", "no other may fail");
+    let api = cluster.api(other);
+    let down = || api.metric("strowger_nodes", &[("state", "down")]);
+    assert_eq!(down(), Some(1.0));
+    assert_eq!(
+        api.metric("strowger_alarms", &[("severity", "critical")]),
+        Some(1.0)
+    );
+    cluster.restart(node);
+    is_over(&cluster, other, "SW0614");
+    eventually(DEADLINE, "nothing is wrong", || {
+        doctor_is_content(&cluster).then_some(())
+    });
+}
+
+/// Changes the text of `basic.toml` and applies it. Returns what the command prints.
+fn apply_changed(cluster: &Cluster, change: impl FnOnce(String) -> String) -> String {
+    let path = cluster.site_folder().join("basic.toml");
+    let site = std::fs::read_to_string(&path).expect("the site is there");
+    std::fs::write(&path, change(site)).expect("a temporary folder");
+    let (code, out, err) = cluster.command(&["site", "apply", &path.to_string_lossy()]);
+    assert_eq!(code, 0, "{err}");
+    out
+}
+
+#[test]
+fn phones_whose_service_address_is_taken_away_are_told() {
+    let cluster = Cluster::start("basic.toml");
+    let address = "127.0.0.65".parse().expect("an address");
+    let phone = Phone::new(address, "1001", &cluster.password("1001"), 620);
+    assert_eq!(phone.register(cluster.service(5), 600), Some(200));
+    let gone = cluster.service(5).ip();
+    let out = apply_changed(&cluster, |site| site.replace(&format!(", \"{gone}\""), ""));
+    let warning = format!("warning: extensions 1001 are registered at {gone}");
+    assert!(out.contains(&warning), "{out}");
+    assert_eq!(stands(&cluster, 1, "SW0647")["severity"], "critical");
+    assert!(!doctor_is_content(&cluster));
+    assert_eq!(phone.register(cluster.service(0), 600), Some(200));
+    is_over(&cluster, 1, "SW0647");
+}
+
+#[test]
+fn node_that_cannot_speak_values_says_so_before_any_call() {
+    let mut cluster = Cluster::start("basic.toml");
+    let flow = r#"[[flow]]
+name = "order"
+steps = [
+  {ask = "Your order?", digits = "4", into = "order", otherwise = "back"},
+  {say = "It is {order}."},
+  {go = "back"},
+]"#;
+    apply_changed(&cluster, |site| format!("{site}\n{flow}"));
+    cluster.end(3);
+    cluster.restart_with(3, &[("STROWGER__NODE__VOICE", "no-such-program")]);
+    let alarm = stands(&cluster, 1, "SW0230").to_string();
+    let is_told = alarm.contains("node_3") && alarm.contains("no-such-program is not installed");
+    assert!(is_told, "{alarm}");
+    let (_, out, _) = cluster.command(&["doctor"]);
+    assert!(out.contains("SW0230"), "{out}");
+    cluster.end(3);
+    cluster.restart(3);
+    is_over(&cluster, 1, "SW0230");
+}
+
+/// Everything an operator looks at says that node `asked` is alone and takes no calls.
+fn is_alone(cluster: &Cluster, asked: u64) {
+    let alarm = stands(cluster, asked, "SW0605");
+    assert_eq!(alarm["severity"], "critical");
+    let api = cluster.api(asked);
+    assert_eq!(api.metric("strowger_leader", &[]), Some(0.0));
+    assert_eq!(
+        api.metric("strowger_nodes", &[("state", "down")]),
+        Some(2.0)
+    );
+    let critical = api.metric("strowger_alarms", &[("severity", "critical")]);
+    assert!(critical.is_some_and(|critical| critical >= 1.0));
+    let shown = api.get("/v1/cluster").expect("it answers").json;
+    assert_eq!(
+        (&shown["leader"], &shown["nodes_up"]),
+        (&Value::Null, &Value::from(1)),
+        "{shown}"
+    );
+    let nodes = api.list("/v1/nodes").expect("it answers");
+    let down = nodes.iter().filter(|node| node["state"] == "down");
+    assert_eq!(down.count(), 2, "{nodes:?}");
+    let (code, out, err) = cluster.command(&["doctor"]);
+    assert_eq!(code, 1, "{out}{err}");
+    for wrong in ["quorum", "is down", "is unassigned"] {
+        assert!(out.contains(wrong), "{wrong} in {out}");
+    }
+}
+
+#[test]
+fn without_a_majority_everything_says_that_no_calls_are_taken() {
+    let mut cluster = Cluster::start("basic.toml");
+    let leader = cluster.leader();
+    let others: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
+    for node in &others {
+        cluster.kill(*node);
+    }
+    is_alone(&cluster, leader);
+    cluster.kill(leader);
+    cluster.restart_alone(others[0]);
+    eventually(DEADLINE, "the interface is served", || {
+        cluster.api(others[0]).list("/v1/nodes")
+    });
+    is_alone(&cluster, others[0]);
+}

@@ -1,0 +1,12 @@
+//! Alarms, jobs and routine operations.
+
+mod alarm_delivery;
+pub(crate) mod alarms;
+mod bad_input;
+mod certificate_renewal;
+mod day_two;
+pub(crate) mod http_proxy;
+mod mistakes;
+mod monitoring;
+pub(crate) mod provider_faults;
+mod routine;

@@ -1,0 +1,6 @@
+//! Outbound campaigns.
+
+pub(crate) mod agentless;
+mod amd;
+mod dialer;
+mod lead_lists;

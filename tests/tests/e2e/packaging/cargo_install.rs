@@ -1,0 +1,119 @@
+//! The manual's `cargo install --git` yields programs that carry a call once their sources are deleted.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use strowger_tests::apart::site::{Site, Takeover, passwords, secret};
+use strowger_tests::daemon::Daemon;
+use strowger_tests::manual::{blocks, page};
+use strowger_tests::network::Network;
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::programs::repository;
+
+use crate::operations::http_proxy::succeed;
+
+/// What the make targets and the test runner may set, and a user's shell lacks.
+const BUILD_VARIABLES: [&str; 6] = [
+    "CARGO_TARGET_DIR",
+    "JEMALLOC_OVERRIDE",
+    "LD_LIBRARY_PATH",
+    "ROCKSDB_LIB_DIR",
+    "ROCKSDB_STATIC",
+    "STROWGER_COMMIT",
+];
+
+#[test]
+#[ignore = "make test-long PART=install"]
+fn programs_installed_from_git_carry_a_call() {
+    let root = tempfile::tempdir().expect("a directory");
+    install(root.path());
+    place_call(root.path());
+}
+
+/// Cargo checks the sources out into its home, so that is temporary, and shares only the registry and configuration.
+fn install(root: &Path) {
+    let cargo_home = tempfile::tempdir().expect("a directory");
+    let shared = std::env::var_os("CARGO_HOME").map(PathBuf::from);
+    let shared = shared.unwrap_or_else(|| {
+        std::env::home_dir()
+            .expect("a home directory")
+            .join(".cargo")
+    });
+    for name in ["registry", "config.toml", "config"] {
+        if shared.join(name).exists() {
+            std::os::unix::fs::symlink(shared.join(name), cargo_home.path().join(name))
+                .expect("writable");
+        }
+    }
+    let script = blocks(
+        &page("getting-started/installation.md"),
+        "Install with Cargo",
+        "sh",
+    )
+    .concat();
+    let line = script.lines().find_map(|line| line.strip_prefix("cargo "));
+    let arguments = line.expect("a cargo command").split(' ');
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo
+        .args(
+            arguments
+                .map(|word| word.replace("/path/to/strowger", &repository().to_string_lossy())),
+        )
+        .current_dir(root)
+        .env("CARGO_HOME", cargo_home.path())
+        .env("CARGO_INSTALL_ROOT", root);
+    for name in BUILD_VARIABLES {
+        cargo.env_remove(name);
+    }
+    assert!(cargo.status().expect("cargo starts").success(), "{cargo:?}");
+}
+
+fn place_call(root: &Path) {
+    let _network = Network::own();
+    // `Daemon` passes on a command's arguments, but not its directory.
+    let program = |name: &str| {
+        let mut command = Command::new("env");
+        command
+            .args(["-i", "-C"])
+            .arg(root)
+            .arg(format!("HOME={}", root.display()))
+            .arg(root.join("bin").join(name));
+        command
+    };
+    print!("{}", succeed(program("strowgerd").arg("--version")));
+    succeed(program("strowgerd").args("init --config node.toml --address 127.0.0.1".split(' ')));
+    let node = Daemon::run_by(program("strowgerd"), &root.join("node.toml"), 1);
+    let server = ([127, 0, 0, 1], 5_060).into();
+    fs::write(
+        root.join("site.toml"),
+        Site::new(Takeover::Reinvite, [server]).text(),
+    )
+    .expect("writable");
+    fs::write(root.join("passwords.csv"), passwords()).expect("writable");
+    for line in ["site apply site.toml", "extension import passwords.csv"] {
+        succeed(
+            program("strowger")
+                .args(["--token-file", "data/admin.token"])
+                .args(line.split(' ')),
+        );
+    }
+    let [caller, callee] = [("1001", 440), ("1002", 700)].map(|(extension, hz)| {
+        let phone = Phone::new([127, 0, 0, 80].into(), extension, &secret(extension), hz);
+        eventually(DEADLINE, "the phone registers", || {
+            (phone.register(server, 600) == Some(200)).then_some(())
+        });
+        phone
+    });
+    let outgoing = caller.call(server, "1002");
+    let incoming = callee.incoming(0, DEADLINE).expect("the phone rings");
+    incoming.answer();
+    eventually(DEADLINE, "two-way audio", || {
+        (outgoing.audio().hears(callee.tone_hz()) && incoming.audio().hears(caller.tone_hz()))
+            .then_some(())
+    });
+    outgoing.hang_up();
+    let cdr = eventually(DEADLINE, "the CDR", || node.api().cdrs()?.pop());
+    assert_eq!(cdr["disposition"], "answered", "{cdr}");
+}

@@ -1,0 +1,199 @@
+//! Busy lamps: a phone is told when a colleague's phone rings, talks and is free again, also while
+//! nodes die.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
+use strowger_tests::phone::lamp::{Lamp, Light, attribute, light};
+use strowger_tests::phone::message::Message;
+use strowger_tests::phone::{Login, Phone};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use crate::failover::node_kill::OUTAGE_MAX;
+
+fn local(last: u8) -> IpAddr {
+    IpAddr::from([127, 0, 0, last])
+}
+
+fn phone(cluster: &Cluster, user: &str, server: SocketAddr) -> Phone {
+    let phone = Phone::new(local(81), user, &cluster.password(user), 440);
+    assert_eq!(phone.register(server, 600), Some(200), "{user}");
+    phone
+}
+
+fn lamp(cluster: &Cluster, user: &str, server: SocketAddr) -> Lamp {
+    let login = Login::new(user, &cluster.password(user));
+    Lamp::new(local(82), login, server)
+}
+
+#[test]
+fn a_lamp_follows_a_colleague_through_a_call() {
+    let cluster = Cluster::single("basic.toml");
+    let server = cluster.service(0);
+    let mut lamp = lamp(&cluster, "1005", server);
+
+    println!("only phones that prove themselves, and only events that are there");
+    let mut stranger = Lamp::new(local(82), Login::new("1005", "guess"), server);
+    let refused = stranger.subscribe("1004", "dialog", 600);
+    assert_eq!(refused.status(), Some(401));
+    let unknown = lamp.subscribe("1005", "conference", 600);
+    assert_eq!(unknown.status(), Some(489));
+    let known = "dialog, presence, message-summary";
+    assert_eq!(unknown.header("Allow-Events"), Some(known));
+    assert_eq!(lamp.subscribe("1077", "dialog", 600).status(), Some(404));
+    let brief = lamp.subscribe("1004", "dialog", 5);
+    assert_eq!(brief.status(), Some(423));
+    assert_eq!(brief.header("Min-Expires"), Some("30"));
+
+    println!("free, rings, talks, free");
+    let (caller, called) = (
+        phone(&cluster, "1003", server),
+        phone(&cluster, "1004", server),
+    );
+    let granted = lamp.subscribe("1004", "dialog", 600);
+    assert_eq!(granted.status(), Some(200), "{granted:?}");
+    assert_eq!(granted.header("Expires"), Some("600"));
+    let first = lamp
+        .shows(Light::Free, DEADLINE)
+        .expect("it is told at once");
+    let state = first.message.header("Subscription-State");
+    assert!(state.is_some_and(|state| state.starts_with("active;expires=")));
+    let begun = Instant::now();
+    let call = caller.call(server, "1004");
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
+    println!(
+        "  it blinks {} ms after the call",
+        (rings.at - begun).as_millis()
+    );
+    let body = &rings.message.body;
+    assert_eq!(attribute(body, "direction").as_deref(), Some("recipient"));
+    assert!(!body.contains("sip:1003"), "nobody sees who calls: {body}");
+    let incoming = called.incoming(0, DEADLINE).expect("it rings");
+    incoming.answer();
+    assert!(call.answered(DEADLINE));
+    let talks = lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
+    assert!(
+        !talks.message.body.contains("sip:1003"),
+        "with whom is private"
+    );
+    call.hang_up();
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
+
+    println!("the key with the lamp picks the next call up");
+    let call = caller.call(server, "1004");
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
+    let named = |name| attribute(&rings.message.body, name).expect("the document names the call");
+    let dialog = format!(
+        "{};to-tag={};from-tag={}",
+        named("call-id"),
+        named("local-tag"),
+        named("remote-tag")
+    );
+    let picker = phone(&cluster, "1005", server);
+    // It is refused until the call has rung for a second.
+    let taken = eventually(DEADLINE, "the call is picked up", || {
+        let taken = picker.call_for(server, "1004", &dialog);
+        taken.answered(DEADLINE).then_some(taken)
+    });
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.hang_up();
+    taken.ended(DEADLINE).expect("it is told");
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
+
+    println!("renewed, and ended by the phone");
+    let before = lamp.reports().len();
+    assert_eq!(lamp.renew(600).status(), Some(200));
+    lamp.wait(before, DEADLINE, |_| true)
+        .expect("each renewal is followed by a report");
+    assert_eq!(lamp.renew(0).status(), Some(200));
+    let is_last = |report: &Message| {
+        let state = report.header("Subscription-State");
+        state.is_some_and(|state| state.starts_with("terminated"))
+    };
+    lamp.wait(before, DEADLINE, is_last)
+        .expect("the phone is told that it is over");
+    assert_eq!(lamp.renew(600).status(), Some(481));
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn lamps_show_offers_of_queues_and_forget_lost_phones() {
+    let cluster = Cluster::single("basic.toml");
+    let server = cluster.service(1);
+    let _agent = phone(&cluster, "1001", server);
+    let mut lamp = lamp(&cluster, "1005", server);
+    assert_eq!(lamp.subscribe("1001", "dialog", 600).status(), Some(200));
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it is told at once");
+    let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
+    assert_eq!(code, 0, "{error}");
+    let customer = Phone::new(local(83), "5550001", "", 440);
+    let call = customer.call(server, "4008");
+    assert!(call.answered(DEADLINE));
+    lamp.shows(Light::Rings, DEADLINE).expect("the offer shows");
+    // Other programs show colleagues in a list.
+    for (extension, basic) in [("1001", "open"), ("1002", "closed")] {
+        let mut list = self::lamp(&cluster, "1006", server);
+        assert_eq!(
+            list.subscribe(extension, "presence", 600).status(),
+            Some(200)
+        );
+        let basic = format!("<basic>{basic}</basic>");
+        let told = list.wait(0, DEADLINE, |report| report.body.contains(&basic));
+        assert!(told.is_some(), "{extension}: {:?}", list.reports());
+    }
+    // The phone has restarted, and knows nothing of its subscription.
+    lamp.answer_with(481);
+    call.hang_up();
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it is told once more");
+    let gone = lamp.wait(usize::MAX, Duration::from_secs(1), |_| true);
+    assert!(gone.is_none());
+    assert_eq!(lamp.renew(600).status(), Some(481));
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn lamps_are_right_soon_after_a_node_dies() {
+    let mut cluster = Cluster::start("basic.toml");
+    let leader = cluster.leader();
+    let sip = cluster.sip().to_vec();
+    let at = |cluster: &Cluster, is_leaders: bool| {
+        let mut fitting = sip
+            .iter()
+            .filter(|&&address| (cluster.holder(address) == leader) == is_leaders);
+        *fitting.next().expect("every node holds an address")
+    };
+    let (dying, safe) = (at(&cluster, true), at(&cluster, false));
+    let [caller, called] = ["1003", "1004"].map(|user| phone(&cluster, user, safe));
+    let mut lamp = lamp(&cluster, "1005", dying);
+    assert_eq!(lamp.subscribe("1004", "dialog", 600).status(), Some(200));
+    let call = caller.call(safe, "1004");
+    called.incoming(0, DEADLINE).expect("it rings").answer();
+    assert!(call.answered(DEADLINE));
+    lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
+
+    let (before, killed_at) = (lamp.reports().len(), cluster.kill(leader));
+    let told = lamp.wait(before, DEADLINE, |_| true);
+    let told = told.expect("the next holder of the address goes on");
+    assert_eq!(light(&told.message), Light::Talks);
+    let outage = told.at.saturating_duration_since(killed_at);
+    latency::record("the lamp is right again", outage, 2 * OUTAGE_MAX);
+    call.hang_up();
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("the lamp goes out");
+
+    // The phone renews with the same dialog, and the lamp works on.
+    assert_eq!(lamp.renew(600).status(), Some(200));
+    let call = caller.call(safe, "1004");
+    lamp.shows(Light::Rings, DEADLINE).expect("it blinks again");
+    call.hang_up();
+    lamp.shows(Light::Free, DEADLINE)
+        .expect("it goes out again");
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

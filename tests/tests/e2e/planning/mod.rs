@@ -1,0 +1,5 @@
+//! Workforce planning and rehearsal.
+
+mod forecasts;
+mod rehearse;
+mod rehearse_history;

@@ -1,0 +1,4 @@
+//! Quality management.
+
+mod reviews;
+mod transcripts;

@@ -1,0 +1,3 @@
+//! Call recording.
+
+pub(crate) mod failover;

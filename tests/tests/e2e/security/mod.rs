@@ -1,0 +1,6 @@
+//! Access control and fraud limits.
+
+mod access;
+mod guests;
+mod login;
+mod toll_fraud;

@@ -1,0 +1,4 @@
+//! Configuration changes.
+
+mod edits;
+mod live_changes;

@@ -1,0 +1,6 @@
+//! Statistics and reports.
+
+mod reporting_database;
+mod reports;
+mod scheduled_reports;
+mod targets;

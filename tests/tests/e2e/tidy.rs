@@ -1,0 +1,506 @@
+//! The mechanical rules of the project: dependencies between crates, no clock where decisions
+//! are made, module headers, and documents that name only existing things.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use strowger_tests::programs::repository;
+
+/// A crate depends only on earlier tiers. So an edit of the engine rebuilds only the tiers after its own.
+const TIERS: &[&[&str]] = &[
+    &["types", "port"],
+    &["api", "lease", "supervisor"],
+    &["formats"],
+    &["planning"],
+    &["model", "cluster", "sip", "media", "strowger"],
+    &["state", "dialplan"],
+    &["actors"],
+    &["platform"],
+    &["analytics", "audio"],
+    &["site", "telephony"],
+    &["service"],
+    &["background", "cti"],
+    &["http", "engine"],
+    &["tools", "rehearsal"],
+    &["node"],
+    &["fuzz", "kit", "sim", "tests"],
+];
+/// The code that stands for "any code" in explanations.
+const EXAMPLE_CODE: &str = "SW0123";
+/// Calls that would let a replica decide differently from the others.
+const BANNED_IN_CORE: &[&str] = &[
+    "Instant::now",
+    "SystemTime::now",
+    "HashMap",
+    "HashSet",
+    "thread_rng",
+    "rand::",
+    "tokio::",
+];
+
+/// Only these name the variants of `Stage`: the files of the stages, the row, their queries and the invariants.
+/// Everybody else asks the row or the stage, so that a new stage touches few files.
+const KNOW_STAGES: &[&str] = &[
+    "/stages/",
+    "actors/model/src/call/stage.rs",
+    "actors/model/src/call.rs",
+    "actors/state/src/acd.rs",
+    "actors/state/src/check.rs",
+    "actors/state/src/ivr/",
+    "actors/state/src/pbx/mod.rs",
+];
+
+/// The file whose `apply` runs the rules that follow from changes, after each command.
+const ENGINE: &str = "actors/engine/src/machine.rs";
+
+/// Every file of the repository (as a relative path) that is not built or fetched.
+fn files() -> Vec<PathBuf> {
+    fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
+        let entries = std::fs::read_dir(folder).expect("a listed folder can be read");
+        for entry in entries.flatten() {
+            let path = entry.path();
+            let name = entry.file_name();
+            let skipped = [".git", "target"].iter().any(|skip| name == *skip);
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() && !skipped => walk(&path, found),
+                Ok(kind) if kind.is_file() => found.push(path),
+                _ => {}
+            }
+        }
+    }
+    let mut found = Vec::new();
+    walk(repository(), &mut found);
+    found.sort();
+    found
+}
+
+fn relative(path: &Path) -> String {
+    path.strip_prefix(repository())
+        .expect("found below the root")
+        .display()
+        .to_string()
+}
+
+/// Files whose name ends in one of `endings`, with their text.
+fn texts(endings: &[&str]) -> Vec<(String, String)> {
+    files()
+        .into_iter()
+        .filter(|path| {
+            endings
+                .iter()
+                .any(|ending| relative(path).ends_with(ending))
+        })
+        .filter_map(|path| Some((relative(&path), std::fs::read_to_string(&path).ok()?)))
+        .collect()
+}
+
+fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with("//")
+}
+
+#[test]
+fn crates_depend_downward_only() {
+    let metadata = cargo_metadata::MetadataCommand::new()
+        .manifest_path(repository().join("Cargo.toml"))
+        .no_deps()
+        .exec()
+        .expect("cargo describes the workspace");
+    let tier = |name: &str| {
+        let short = name.strip_prefix("strowger-").unwrap_or(name);
+        TIERS
+            .iter()
+            .position(|tier| tier.contains(&short))
+            .unwrap_or_else(|| panic!("{name} is in no tier"))
+    };
+    for package in &metadata.packages {
+        let own = package.dependencies.iter().filter(|dependency| {
+            dependency.path.is_some() && dependency.kind == cargo_metadata::DependencyKind::Normal
+        });
+        for dependency in own {
+            assert!(
+                tier(&dependency.name) < tier(&package.name),
+                "{} must not depend on {}",
+                package.name,
+                dependency.name
+            );
+        }
+    }
+}
+
+#[test]
+fn deciding_code_has_no_clock_randomness_or_hash_order() {
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs"]) {
+        let deterministic = [
+            "actors/engine/src/",
+            "actors/model/src/",
+            "actors/state/src/",
+            "actors/types/src/",
+            "cluster/port/src/",
+        ];
+        if !deterministic.iter().any(|folder| path.starts_with(folder)) {
+            continue;
+        }
+        for (number, line) in text
+            .lines()
+            .enumerate()
+            .filter(|(_, line)| !is_comment(line))
+        {
+            if let Some(banned) = BANNED_IN_CORE.iter().find(|banned| line.contains(**banned)) {
+                wrong.push(format!("{path}:{}: {banned}", number + 1));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn a_stage_is_known_in_its_own_file() {
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs"]) {
+        let is_program = !path.starts_with("tests/") && !path.contains("/tests/");
+        if !is_program || KNOW_STAGES.iter().any(|known| path.contains(known)) {
+            continue;
+        }
+        for (number, line) in text.lines().enumerate() {
+            let mut named = line.match_indices("Stage::").filter(|(at, name)| {
+                let before = line[..*at].chars().next_back();
+                let after = line[at + name.len()..].chars().next();
+                !before.is_some_and(char::is_alphanumeric) && after.is_some_and(char::is_uppercase)
+            });
+            if !is_comment(line) && named.next().is_some() {
+                wrong.push(format!("{path}:{}: {}", number + 1, line.trim()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "ask the row or `Stage::view`: {wrong:#?}");
+}
+
+#[test]
+fn rules_that_follow_from_changes_run_from_one_place() {
+    let sources = texts(&[".rs"]);
+    let engine = sources.iter().find(|(path, _)| path == ENGINE);
+    let (_, engine) = engine.expect("the engine has a file");
+    let executed = "let reply = self.execute(rows, command);";
+    let (_, after) = engine.split_once(executed).expect("`apply` has it");
+    let (after, _) = after.split_once("\n    }").expect("`apply` ends");
+    let called = after.lines().filter_map(|line| {
+        let (name, _) = line.trim().strip_prefix("self.")?.split_once('(')?;
+        Some(name)
+    });
+    let rules: BTreeSet<&str> = called.collect();
+    assert!(rules.contains("assign_calls"), "{rules:?}");
+    let mut wrong = Vec::new();
+    for (path, text) in &sources {
+        if !path.starts_with("actors/engine/src/") || path == ENGINE {
+            continue;
+        }
+        let program = text.split("#[cfg(test)]").next().unwrap_or_default();
+        for rule in &rules {
+            let calls = ["self", "engine"].map(|engine| format!("{engine}.{rule}("));
+            if calls.iter().any(|call| program.contains(call)) {
+                wrong.push(format!("{path}: {rule}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "change the rows instead: {wrong:#?}");
+}
+
+#[test]
+fn files_begin_with_their_purpose() {
+    for (path, text) in texts(&[".rs"]) {
+        assert!(
+            text.trim_start().starts_with("//!"),
+            "{path} does not open with //!"
+        );
+    }
+}
+
+#[test]
+fn only_listed_modules_bypass_the_scope() {
+    let (_, page) = texts(&["docs/internals/extending.md"]).remove(0);
+    let table = page.lines().filter(|line| line.starts_with("| `api/"));
+    let listed: BTreeSet<&str> = table
+        .flat_map(quoted)
+        .filter(|name| name.starts_with("api/"))
+        .collect();
+    let mut used = BTreeSet::new();
+    for (path, text) in texts(&[".rs"]) {
+        let Some(file) = path.strip_prefix("node/interfaces/http/src/") else {
+            continue;
+        };
+        let bypasses = words(&text).contains("Bypass") || text.contains(": State<");
+        if bypasses && file != "api/binding.rs" {
+            let covers = |name: &&str| {
+                file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name)
+            };
+            let entry = listed.iter().copied().find(covers);
+            used.insert(entry.unwrap_or_else(|| {
+                panic!("{path}: use a Reader, or give the reason in extending.md")
+            }));
+        }
+    }
+    assert_eq!(
+        used, listed,
+        "extending.md lists a module that needs no bypass"
+    );
+}
+
+#[test]
+fn nothing_is_left_unfinished() {
+    // Split, so that this file does not find itself.
+    let marks = [
+        "TO\u{44}O",
+        "FIX\u{4d}E",
+        "db\u{67}!(",
+        "unimplemente\u{64}!(",
+        "tod\u{6f}!(",
+    ];
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs", ".sh", "Makefile", ".toml"]) {
+        for (number, line) in text.lines().enumerate() {
+            if let Some(mark) = marks.iter().find(|mark| line.contains(**mark)) {
+                wrong.push(format!("{path}:{}: {mark}", number + 1));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// Every `SWnnnn` in a text.
+fn codes(text: &str) -> BTreeSet<String> {
+    let bytes = text.as_bytes();
+    text.match_indices("SW")
+        .filter(|(at, _)| {
+            let digits = bytes.get(at + 2..at + 6);
+            digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_digit))
+                && !bytes.get(at + 6).is_some_and(u8::is_ascii_alphanumeric)
+        })
+        .map(|(at, _)| text[at..at + 6].to_owned())
+        .filter(|code| code != EXAMPLE_CODE)
+        .collect()
+}
+
+#[test]
+fn every_error_code_has_a_page_and_every_page_a_code() {
+    let used: BTreeSet<String> = texts(&[".rs"])
+        .into_iter()
+        .filter(|(path, _)| !path.contains("/tests/") && !path.starts_with("tests/"))
+        .flat_map(|(_, text)| codes(&text))
+        .collect();
+    let pages: BTreeSet<String> = files()
+        .iter()
+        .map(|path| relative(path))
+        .filter_map(|path| {
+            Some(
+                path.strip_prefix("docs/errors/")?
+                    .strip_suffix(".md")?
+                    .to_owned(),
+            )
+        })
+        .filter(|name| name.starts_with("SW"))
+        .collect();
+    let without_page: Vec<_> = used.difference(&pages).collect();
+    let without_use: Vec<_> = pages.difference(&used).collect();
+    assert!(
+        without_page.is_empty(),
+        "codes without a page in docs/errors: {without_page:?}"
+    );
+    assert!(
+        without_use.is_empty(),
+        "pages whose code nothing can show: {without_use:?}"
+    );
+}
+
+#[test]
+fn links_in_documents_lead_somewhere() {
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".md"]) {
+        let folder = repository().join(&path);
+        let folder = folder.parent().expect("a file lies in a folder");
+        for (at, _) in text.match_indices("](") {
+            let target = text[at + 2..].split(')').next().unwrap_or_default();
+            let file = target.split(['#', ' ']).next().unwrap_or_default();
+            let elsewhere = file.is_empty() || file.contains("://") || file.starts_with("mailto:");
+            if !elsewhere && !folder.join(file).exists() {
+                wrong.push(format!("{path}: {target}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "dead links: {wrong:#?}");
+}
+
+#[test]
+fn no_file_names_a_folder_of_one_machine() {
+    let roots = ["wor\u{6b}", "roo\u{74}", "hom\u{65}"].map(|name| format!("/{name}/"));
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs", ".toml", ".md", ".sh", ".xml", "Makefile", ".ci/run"]) {
+        for (number, line) in text.lines().enumerate() {
+            let found = roots.iter().any(|root| {
+                line.match_indices(root.as_str()).any(|(at, _)| {
+                    // `x/work/` is a relative path; only the start of a path counts.
+                    !line[..at].ends_with(|c: char| c.is_alphanumeric() || "._-~}".contains(c))
+                })
+            });
+            if found {
+                wrong.push(format!("{path}:{}: {}", number + 1, line.trim()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn documents_name_make_targets_that_exist() {
+    let makefile = std::fs::read_to_string(repository().join("Makefile")).expect("there is one");
+    let targets: BTreeSet<&str> = makefile
+        .lines()
+        .filter_map(|line| line.strip_prefix(".PHONY:"))
+        .flat_map(str::split_whitespace)
+        .collect();
+    let listed = makefile.lines().filter(|line| line.contains(" ## "));
+    let listed = listed.filter(|line| !line.starts_with('\t')).count();
+    assert!(
+        listed <= 16 && listed + 1 == targets.len(),
+        "`make help` lists every other target, and at most 16: add an option instead"
+    );
+    for target in ["build", "demo", "test", "package", "install", "help"] {
+        assert!(
+            targets.contains(target),
+            "the interface promises `make {target}`"
+        );
+    }
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".md"]) {
+        for (at, found) in text.match_indices("`make ") {
+            let rest = text[at + found.len()..]
+                .split('`')
+                .next()
+                .unwrap_or_default();
+            let target = rest.split_whitespace().next().unwrap_or_default();
+            if !targets.contains(target) {
+                wrong.push(format!("{path}: make {target}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn every_ignored_test_names_the_make_target_that_runs_it() {
+    let (_, makefile) = texts(&["Makefile"]).remove(0);
+    let parts: BTreeSet<&str> = makefile
+        .lines()
+        .filter_map(|line| line.strip_prefix("PARTS")?.split_once(" := "))
+        .flat_map(|(_, parts)| parts.split(' '))
+        .collect();
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs"]) {
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        for pair in lines
+            .windows(2)
+            .filter(|pair| pair[0].starts_with("#[ignore"))
+        {
+            let command = pair[0].split(['"', ';', ',']).nth(1).unwrap_or_default();
+            let signature = pair[1].split_once("fn ").map_or("", |(_, rest)| rest);
+            let test = signature.split('(').next().unwrap_or_default();
+            let is_run = match command.split([' ', '=']).collect::<Vec<_>>()[..] {
+                ["make", "test-long", "PART", part] => parts.contains(part),
+                ["make", "test"] => test == "child_node",
+                _ => makefile.contains(&format!("--ignored-by '{command}'")),
+            };
+            if test.is_empty() || !is_run {
+                wrong.push(format!("{path}: {} {test}", pair[0]));
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "write \"make test-long PART=NAME\" above the function: {wrong:#?}"
+    );
+}
+
+/// Real-process tests take most of the time of `make test`. Raise the cap only after making them cheaper.
+#[test]
+fn real_process_tests_stay_within_their_cap() {
+    const CAP: usize = 290;
+    let suite = texts(&[".rs"])
+        .into_iter()
+        .filter(|(path, _)| path.starts_with("tests/tests/e2e/") && !path.ends_with("/tidy.rs"));
+    let count: usize = suite
+        .map(|(_, text)| text.matches("#[test]\nfn ").count())
+        .sum();
+    assert!(
+        (1..=CAP).contains(&count),
+        "`make test` has {count} real-process tests, and the cap is {CAP}: test at a cheaper level, or use a long part"
+    );
+}
+
+#[test]
+fn every_demonstration_is_a_test() {
+    let read = |name: &str| std::fs::read_to_string(repository().join(name)).expect(name);
+    let list = read("tests/demonstrations");
+    let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
+    assert!((1..=12).contains(&lines.len()), "keep a dozen at most");
+    for line in lines {
+        let [_, path, _] = line.split('|').collect::<Vec<_>>()[..] else {
+            panic!("not name|test|description: {line}")
+        };
+        let (module, test) = path.rsplit_once("::").expect("a module and a function");
+        let file = format!("tests/tests/e2e/{}.rs", module.replace("::", "/"));
+        let is_defined = read(&file).contains(&format!("fn {test}("));
+        assert!(is_defined, "{file} has no {test}");
+    }
+}
+
+/// The texts in backticks.
+fn quoted(cell: &str) -> impl Iterator<Item = &str> {
+    cell.split('`').skip(1).step_by(2)
+}
+
+/// The words of a source text.
+fn words(text: &str) -> BTreeSet<&str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .collect()
+}
+
+#[test]
+fn tables_name_code_that_exists() {
+    let sources: BTreeMap<String, String> = texts(&[".rs"]).into_iter().collect();
+    let is_known = |name: &str| {
+        let mut texts = sources.values();
+        texts.any(|text| text.contains(name) && words(text).contains(name))
+    };
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".md"]) {
+        let mut is_glossary = false;
+        for line in text.lines() {
+            let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+            is_glossary = line.starts_with('|') && (is_glossary || cells.contains(&"In the code"));
+            // A file, and in the next cell its functions.
+            for pair in cells.windows(2) {
+                let file = pair[0].trim_matches('`');
+                if pair[0].len() != file.len() + 2 || !file.ends_with(".rs") || file.contains('`') {
+                    continue;
+                }
+                let Some(source) = sources.get(file) else {
+                    wrong.push(format!("{path}: there is no {file}"));
+                    continue;
+                };
+                let missing = quoted(pair[1]).filter(|name| {
+                    let function = format!("fn {name}");
+                    let mut found = source.match_indices(&function);
+                    !found.any(|(at, _)| source[at + function.len()..].starts_with(['(', '<']))
+                });
+                wrong.extend(missing.map(|name| format!("{path}: {file} has no {name}")));
+            }
+            if let [.., last, ""] = cells[..]
+                && is_glossary
+            {
+                let missing = quoted(last).filter(|name| !is_known(name));
+                wrong.extend(missing.map(|name| format!("{path}: nothing is called {name}")));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}

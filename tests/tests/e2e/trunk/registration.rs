@@ -1,0 +1,166 @@
+//! A carrier that wants a registration: it sees one contact all the time, whatever node dies.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::latency;
+use strowger_tests::phone::carrier::Carrier;
+use strowger_tests::phone::{Phone, Policy};
+use strowger_tests::poll::{DEADLINE, eventually};
+
+use crate::failover::node_kill::OUTAGE_MAX;
+use crate::failover::reinvite::{answers, hears};
+
+const ACCOUNT: (&str, &str) = ("co1", "geheim");
+
+fn address(text: &str) -> SocketAddr {
+    text.parse().expect("an address")
+}
+
+/// Another host of the carrier, from which its calls come.
+pub fn border() -> IpAddr {
+    address("127.0.0.51:0").ip()
+}
+
+fn state_of(cluster: &Cluster) -> Option<String> {
+    let trunks = cluster.any_api().list("/v1/trunks")?;
+    let state = trunks.first()?.get("state")?.as_str()?;
+    Some(state.to_owned())
+}
+
+/// The host of the carrier that takes calls, where the site names one besides the registrar.
+fn gateway() -> SocketAddr {
+    address("127.0.0.52:5070")
+}
+
+/// A cluster, its carrier, and a phone at 1001 that answers. The trunk of the site has these lines
+/// in the place of `auth = "register"`.
+pub fn start(expires_s: u64, auth: &str) -> (Cluster, Carrier, Phone) {
+    let cluster = Cluster::start_with("carrier.toml", |folder| {
+        let path = folder.join("carrier.toml");
+        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let usual = "auth = \"register\"";
+        assert!(site.contains(usual));
+        std::fs::write(path, site.replace(usual, auth)).expect("a temporary folder");
+    });
+    let carrier = Carrier::start(address("127.0.0.50:5070"), ACCOUNT, expires_s);
+    let place = address("127.0.0.65:0").ip();
+    let phone = Phone::new(place, "1001", &cluster.password("1001"), 440);
+    assert_eq!(phone.register(cluster.service(0), 300), Some(200));
+    phone.set_policy(Policy::Answer {
+        after: Duration::ZERO,
+        talk: None,
+    });
+    (cluster, carrier, phone)
+}
+
+#[test]
+fn registered_trunk_carries_calls_in_both_directions() {
+    let (cluster, carrier, phone) = start(300, "auth = \"register\"");
+    eventually(DEADLINE, "the trunk is registered", || {
+        (state_of(&cluster)? == "up").then_some(())
+    });
+    assert_eq!(carrier.contacts().len(), 1);
+
+    let call = phone.call(cluster.service(1), "030123450");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    let taken = carrier.calls();
+    assert_eq!(taken.len(), 1, "{taken:?}");
+    assert_eq!(taken[0].number, "+4930123450");
+    assert_eq!(taken[0].from, "sip:co1@127.0.0.50");
+    assert_eq!(taken[0].identity, "sip:+4930555401001@127.0.0.50");
+    call.hang_up();
+    eventually(DEADLINE, "the carrier has a BYE that it accepts", || {
+        carrier.calls()[0].ended.then_some(())
+    });
+    // The number that was shown leads back to the extension.
+    assert_eq!(
+        carrier.call(border(), "+4930555401001", DEADLINE),
+        Some(200)
+    );
+
+    let test = ["--output", "json", "route", "test", "1001", "030123450"];
+    let (code, out, err) = cluster.command(&test);
+    assert_eq!(code, 0, "{err}");
+    assert!(
+        out.contains("\"+4930123450\"") && out.contains("\"telco\""),
+        "{out}"
+    );
+
+    // Another password registers again as soon as the site is applied.
+    carrier.set_password("neu");
+    let folder = cluster.site_folder();
+    std::fs::write(folder.join("telco.secret"), "neu\n").expect("a temporary folder");
+    let before = carrier.registered();
+    let site = folder.join("carrier.toml");
+    let apply = |site: &std::path::Path| {
+        let (code, _, err) = cluster.command(&["site", "apply", &site.display().to_string()]);
+        assert_eq!(code, 0, "{err}");
+    };
+    apply(&site);
+    eventually(DEADLINE, "it registers with the new password", || {
+        (carrier.registered() > before).then_some(())
+    });
+    // A trunk that leaves the site leaves the carrier.
+    let text = std::fs::read_to_string(&site).expect("it is there");
+    let without = text.split("[[trunk]]").next().unwrap_or_default();
+    std::fs::write(&site, without).expect("a temporary folder");
+    apply(&site);
+    eventually(DEADLINE, "the contact is removed", || {
+        carrier.contacts().is_empty().then_some(())
+    });
+    assert_eq!(carrier.wrong(), Vec::<String>::new());
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+fn carrier_keeps_one_contact_when_the_registering_node_dies() {
+    let (host, place) = (gateway().ip(), gateway());
+    let both =
+        format!("auth = \"both\"\ndestinations = [\"sip:{place}\"]\nsources = [\"{host}/32\"]");
+    let (mut cluster, carrier, phone) = start(300, &both);
+    let contact = eventually(DEADLINE, "a contact is registered", || {
+        carrier.contacts().pop()
+    });
+    let registered = address(contact.rsplit('@').next().unwrap_or_default());
+    let victim = cluster.holder(registered);
+    let far = Phone::at(place, "carrier", "", 620);
+    answers(&far);
+    let talk = phone.call(registered, "030123450");
+    assert!(talk.answered(DEADLINE), "{:?}", talk.view());
+    let taken = far.incoming(0, DEADLINE).expect("the carrier has the call");
+    hears(&talk, 620, "the caller");
+    hears(&taken, 440, "the carrier's customer");
+
+    println!("two talk over the trunk, and node {victim}, which has registered, is killed");
+    let before = carrier.registered();
+    let killed_at = cluster.kill(victim);
+    assert_eq!(carrier.call(border(), "1001", DEADLINE), Some(200));
+    eventually(DEADLINE, "the next holder refreshes", || {
+        (carrier.registered() > before).then_some(())
+    });
+    let next = phone
+        .incoming(1, DEADLINE)
+        .expect("the call came to the phone");
+    let refreshed_at = carrier.registered_at().expect("just now");
+    let after = |at: Instant| at.saturating_duration_since(killed_at);
+    for (what, at) in [("call", next.view().began), ("REGISTER", refreshed_at)] {
+        latency::record(what, after(at), OUTAGE_MAX);
+    }
+    assert_eq!(carrier.contacts(), [contact]);
+
+    for call in [&talk, &taken] {
+        call.audio().forget();
+    }
+    hears(&talk, 620, "the caller, over another node");
+    hears(&taken, 440, "the customer, over another node");
+    talk.hang_up();
+    taken.ended(DEADLINE).expect("the carrier is told");
+    // The carrier is known by its address as well.
+    let call = far.call(cluster.service(1), "+4930555401001");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    call.hang_up();
+    assert_eq!(carrier.wrong(), Vec::<String>::new());
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}

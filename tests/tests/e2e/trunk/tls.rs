@@ -1,0 +1,264 @@
+//! Two exchanges of other makers as trunks over TLS with encrypted sound. Each side checks the certificate of the
+//! other, whichever side connects. Asterisk has a phone of ours behind it, and Kamailio a baresip. The two call each other,
+//! and talk on when the node of their call is killed.
+
+mod all_makers;
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose,
+};
+use serde_json::Value;
+use strowger_tests::asterisk::Asterisk;
+use strowger_tests::baresip::{Account, Baresip};
+use strowger_tests::cluster::{Cluster, node_number};
+use strowger_tests::kamailio::Kamailio;
+use strowger_tests::phone::{Call, Phone};
+use strowger_tests::poll::{DEADLINE, eventually};
+use strowger_tests::unpacked::Unpacked;
+use tempfile::TempDir;
+
+use crate::failover::reinvite::{answers, hears};
+
+/// Both destinations are asked by OPTIONS every ten seconds.
+const ASKED: Duration = Duration::from_secs(40);
+
+const ASTERISK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 40));
+const KAMAILIO: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41));
+/// The phone behind Kamailio, as `tests/machines/proxy.cfg` names it, and that behind Asterisk.
+const BEHIND_KAMAILIO: &str = "127.0.0.84";
+const BEHIND_ASTERISK: &str = "127.0.0.86:5060";
+
+/// `FOLDER` has the certificates. The exchange calls from any of its service addresses. Without `method`, Asterisk
+/// speaks only TLS 1.0, which the exchange refuses.
+const PJSIP: &str = "[udp]
+type = transport
+protocol = udp
+bind = 127.0.0.40:5060
+
+[tls]
+type = transport
+protocol = tls
+method = tlsv1_2
+bind = 127.0.0.40:5061
+cert_file = FOLDER/own.pem
+priv_key_file = FOLDER/own.key
+ca_list_file = FOLDER/exchange-ca.pem
+verify_server = yes
+verify_client = yes
+require_client_cert = yes
+
+[exchange]
+type = endpoint
+transport = tls
+context = from-exchange
+disallow = all
+allow = ulaw,alaw
+media_encryption = sdes
+direct_media = no
+aors = exchange
+
+[exchange]
+type = aor
+contact = sip:127.0.0.1:5061\\;transport=tls
+
+[exchange]
+type = identify
+endpoint = exchange
+match = 127.0.0.0/29
+
+[desk]
+type = endpoint
+transport = udp
+context = from-desk
+disallow = all
+allow = ulaw,alaw
+direct_media = no
+aors = desk
+
+[desk]
+type = aor
+contact = sip:2001@127.0.0.86:5060
+
+[desk]
+type = identify
+endpoint = desk
+match = 127.0.0.86
+";
+const DIALPLAN: &str = "[from-exchange]
+exten => 2001,1,Dial(PJSIP/desk)
+
+[from-desk]
+exten => _[35]XXX,1,Dial(PJSIP/${EXTEN}@exchange)
+";
+
+/// The authority that vouches for both far ends.
+struct Authority {
+    certificate: Certificate,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+impl Authority {
+    fn new() -> Self {
+        let key = KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        let name = &mut params.distinguished_name;
+        name.push(DnType::CommonName, "authority of the far ends");
+        let certificate = params.self_signed(&key).expect("signed");
+        let issuer = Issuer::new(params, key);
+        Self {
+            certificate,
+            issuer,
+        }
+    }
+
+    /// A folder with the certificate and key of the far end at this address, and the authority that it trusts.
+    fn place(&self, address: IpAddr, trusted: &Path) -> TempDir {
+        let key = KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::new(vec![address.to_string()]).expect("an address");
+        let name = &mut params.distinguished_name;
+        name.push(DnType::CommonName, address.to_string());
+        let own = params.signed_by(&key, &self.issuer).expect("signed");
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let write = |name: &str, text: String| {
+            std::fs::write(folder.path().join(name), text).expect("a temporary folder");
+        };
+        write("own.pem", own.pem());
+        write("own.key", key.serialize_pem());
+        let trusted = std::fs::read_to_string(trusted).expect("the exchange has written it");
+        write("exchange-ca.pem", trusted);
+        folder
+    }
+}
+
+/// The phones behind the far ends.
+struct Phones {
+    desk: Phone,
+    baresip: Baresip,
+}
+
+impl Phones {
+    /// Both hear each other from now on. `call` is that of the desk phone.
+    fn hear_each_other(&self, call: &Call, what: &str) {
+        let before = self.baresip.tenths_of(440);
+        call.audio().forget();
+        hears(call, 620, what);
+        eventually(DEADLINE, what, || {
+            (self.baresip.tenths_of(440) >= before + 10).then_some(())
+        });
+        println!("  {what}: both hear each other");
+    }
+}
+
+/// The only call, in which nobody on the way can read or hear anything.
+fn secret_call(cluster: &Cluster) -> Value {
+    let call = eventually(DEADLINE, "this is the only call", || {
+        let mut calls = cluster.any_api().list("/v1/calls")?;
+        calls.pop().filter(|_| calls.is_empty())
+    });
+    let legs = call["legs"].as_array().expect("a list");
+    assert_eq!(legs.len(), 2, "{legs:#?}");
+    assert_eq!(call["encrypted"], true, "{call:#}");
+    for leg in legs {
+        assert_eq!(leg["media"], "srtp", "{leg:#}");
+        assert_eq!(leg["secure_signalling"], true, "{leg:#}");
+    }
+    call
+}
+
+/// Starts the exchange, with `more` at the end of its site, and both far ends. `act` runs when the trunks are up.
+fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
+    // Before the cluster starts, because its network has no way out.
+    let Some(asterisk) = Unpacked::new("asterisk") else {
+        return;
+    };
+    let Some(kamailio) = Unpacked::of_release("kamailio-tls-modules", "bookworm") else {
+        return;
+    };
+    let authority = Authority::new();
+    let mut cluster = Cluster::start_with("secure.toml", |folder| {
+        let file = folder.join("secure.toml");
+        let site = std::fs::read_to_string(&file).expect("the site is there");
+        std::fs::write(file, site + more).expect("a temporary folder");
+        let vouches = authority.certificate.pem();
+        std::fs::write(folder.join("peers.pem"), vouches).expect("a temporary folder");
+    });
+    let ours = cluster.dir().join("n1/data/ca.pem");
+    let places = [ASTERISK, KAMAILIO].map(|address| authority.place(address, &ours));
+    let folder = places[0].path().display().to_string();
+    let files = [
+        ("pjsip.conf", PJSIP.replace("FOLDER", &folder)),
+        ("extensions.conf", DIALPLAN.to_owned()),
+        ("queues.conf", String::new()),
+    ];
+    let _asterisk = Asterisk::start(asterisk, &files);
+    let listens = SocketAddr::new(KAMAILIO, 5_061);
+    let _kamailio = Kamailio::start(&kamailio, places[1].path(), listens);
+    let desk = BEHIND_ASTERISK.parse().expect("an address");
+    let phones = Phones {
+        desk: Phone::at(desk, "2001", "", 440),
+        baresip: Baresip::start_encrypted(&Account {
+            address: BEHIND_KAMAILIO.parse().expect("an address"),
+            port: 5_060,
+            server: None,
+            user: "3001",
+            password: "",
+            transport: "udp",
+            tone_hz: 620,
+            answers: true,
+        }),
+    };
+    answers(&phones.desk);
+    eventually(ASKED, "both trunks answer OPTIONS over TLS", || {
+        let trunks = cluster.any_api().list("/v1/trunks")?;
+        let are_up = trunks.iter().all(|trunk| trunk["state"] == "up");
+        (trunks.len() == 2 && are_up).then_some(())
+    });
+    println!("Asterisk and Kamailio are up: each side has proved who it is");
+    act(&mut cluster, phones);
+    assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
+}
+
+#[test]
+#[ignore = "make test-long PART=interop"]
+fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
+    with_trunks("", talk_and_kill);
+}
+
+fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
+    let asterisk = SocketAddr::new(ASTERISK, 5_060);
+    println!("2001 behind Asterisk calls 3001 behind Kamailio:");
+    let call = phones.desk.call(asterisk, "3001");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    phones.hear_each_other(&call, "at first");
+    secret_call(cluster);
+    call.hang_up();
+    let is_told = phones.baresip.wait_for("CALL_CLOSED", DEADLINE);
+    assert!(is_told, "{}", phones.baresip.log());
+
+    println!("3001 calls 2001:");
+    phones.baresip.dial(&format!("sip:2001@{KAMAILIO}"));
+    let taken = phones.desk.incoming(1, DEADLINE).expect("it arrives there");
+    phones.hear_each_other(&taken, "at first");
+    let node = node_number(&secret_call(cluster)["node"]).expect("a node has it");
+    cluster.kill(node);
+    println!("  node {node}, which has the call, is killed");
+    phones.hear_each_other(&taken, "afterwards");
+    phones.baresip.hang_up();
+    taken
+        .ended(DEADLINE)
+        .expect("Asterisk is told, and its phone");
+
+    println!("2001 calls 3001 by way of the next node:");
+    let call = phones.desk.call(asterisk, "3001");
+    assert!(call.answered(DEADLINE), "{:?}", call.view());
+    phones.hear_each_other(&call, "at first");
+    secret_call(cluster);
+    call.hang_up();
+}

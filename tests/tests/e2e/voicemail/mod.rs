@@ -1,0 +1,3 @@
+//! Voicemail.
+
+pub(crate) mod mailboxes;
