@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use strowger_analytics::query;
 use strowger_node::daemon;
 use strowger_platform::config::NodeConfig;
@@ -99,9 +99,15 @@ enum Verb {
     /// The child process that a node starts for each SQL query
     #[command(hide = true)]
     SqlQuery,
+    /// Write the man pages into a directory
+    #[command(hide = true)]
+    Manual { directory: PathBuf },
 }
 
 fn main() -> ExitCode {
+    clap_complete::CompleteEnv::with_factory(Line::command)
+        .var("STROWGER_COMPLETE")
+        .complete();
     let line = match Line::try_parse() {
         Ok(line) => line,
         Err(error) => return usage(&error),
@@ -126,6 +132,7 @@ fn main() -> ExitCode {
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Rehearse(options) => strowger_rehearsal::run(&options),
         Verb::Demo(options) => demo::run(&options),
+        Verb::Manual { directory } => write_manual(&directory),
         Verb::SqlQuery => {
             query::process::serve();
             Ok(())
@@ -160,6 +167,19 @@ fn usage(error: &clap::Error) -> ExitCode {
         OperatorError::new(code::USAGE, what, "see `strowgerd --help`")
     );
     ExitCode::from(Exit::Usage as u8)
+}
+
+fn write_manual(directory: &Path) -> Result<(), OperatorError> {
+    let mut program = Line::command().disable_help_subcommand(true);
+    program.build();
+    let verbs = program.get_subcommands().filter(|verb| !verb.is_hide_set());
+    for command in verbs.chain([&program]) {
+        let page = clap_mangen::Man::new(command.clone()).section("8");
+        page.generate_to(directory).map_err(|error| {
+            OperatorError::from_error(code::USAGE, &error, "name a writable directory")
+        })?;
+    }
+    Ok(())
 }
 
 fn run(file: &Path) -> Result<(), OperatorError> {

@@ -37,20 +37,21 @@ for program in strowgerd strowger; do
     strip -o "$tree/usr/bin/$program" "$programs/$program"
 done
 put 644 usr/lib/systemd/system packaging/dist/system/*
-put 755 usr/lib/strowger packaging/dist/shell/complete packaging/dist/deb/prepare packaging/dist/sql/strowger-sql
+put 755 usr/lib/strowger packaging/dist/deb/prepare packaging/dist/sql/strowger-sql
 put 755 usr/lib/strowger packaging/dist/certbot-deploy-hook
 put 644 usr/share/strowger/bird packaging/dist/bird/*
-put 644 usr/share/bash-completion/completions packaging/dist/shell/strowger.bash
-put 644 usr/share/zsh/vendor-completions packaging/dist/shell/_strowger
-put 644 usr/share/fish/vendor_completions.d packaging/dist/shell/strowger.fish
+install -d "$tree"/usr/share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
+"$programs/strowger" completions bash >"$tree/usr/share/bash-completion/completions/strowger"
+"$programs/strowger" completions zsh >"$tree/usr/share/zsh/vendor-completions/_strowger"
+"$programs/strowger" completions fish >"$tree/usr/share/fish/vendor_completions.d/strowger.fish"
 # Both shells look for a file with the name of the command.
-mv "$tree"/usr/share/bash-completion/completions/strowger{.bash,}
 ln -s strowger "$tree/usr/share/bash-completion/completions/strowgerd"
 ln -s strowger.fish "$tree/usr/share/fish/vendor_completions.d/strowgerd.fish"
 
 install -d "$tree"/usr/share/man/man1 "$tree"/usr/share/man/man8
-packaging/build/manual.sh "$tree/usr/bin/strowger" 1 | gzip -9n >"$tree/usr/share/man/man1/strowger.1.gz"
-packaging/build/manual.sh "$tree/usr/bin/strowgerd" 8 | gzip -9n >"$tree/usr/share/man/man8/strowgerd.8.gz"
+"$programs/strowger" manual "$tree/usr/share/man/man1"
+"$programs/strowgerd" manual "$tree/usr/share/man/man8"
+gzip -9nr "$tree/usr/share/man"
 
 put 644 usr/share/doc/strowger packaging/dist/deb/copyright docs/*.md docs/*.toml packaging/dist/monitoring/* \
     packaging/dist/sql/old-host.py packaging/dist/irc-bridge.py

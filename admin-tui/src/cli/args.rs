@@ -201,6 +201,9 @@ pub enum Verb {
         /// Shell
         shell: super::completions::Shell,
     },
+    /// Write the man pages into a directory
+    #[command(hide = true)]
+    Manual { directory: PathBuf },
     /// Outbound routes; test how a call would be routed
     Route {
         /// The subcommand.

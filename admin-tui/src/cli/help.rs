@@ -35,7 +35,6 @@ const GROUPS: [(&str, &str); 9] = [
 ];
 
 /// The parser of every command line.
-#[cfg(test)]
 pub fn command() -> clap::Command {
     build(&|_| true)
 }
@@ -48,7 +47,6 @@ pub fn command_for(line: &[OsString]) -> clap::Command {
     })
 }
 
-/// Shell completion and the man page read the help from `Commands:` to the next blank line.
 fn build(is_needed: &dyn Fn(&clap::Command) -> bool) -> clap::Command {
     let command = super::grammar::apply(Args::command(), is_needed);
     let mut list = String::new();
@@ -78,7 +76,10 @@ mod tests {
     #[test]
     fn every_command_is_listed_once() {
         let help = command().render_help().to_string();
-        for verb in command().get_subcommands() {
+        for verb in command()
+            .get_subcommands()
+            .filter(|verb| !verb.is_hide_set())
+        {
             let name = verb.get_name();
             assert_eq!(
                 help.matches(&format!("\n  {name} ")).count(),

@@ -74,6 +74,9 @@ pub struct Session {
 
 /// Runs the command line; prints its answer or its failure.
 pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
+    clap_complete::CompleteEnv::with_factory(help::command)
+        .var(completions::VARIABLE)
+        .complete();
     let line: Vec<OsString> = line.collect();
     let (mut args, matches) = match parse(&line) {
         Ok(parsed) => parsed,
@@ -149,7 +152,10 @@ fn carry_out(
         Verb::Console(wanted) => console::run(session()?.client, &wanted).map(|()| Exit::Done),
         Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
         Verb::Explain { code } => operations::error_page::run(output, &code),
-        Verb::Completions { shell } => print(&completions::script(shell)),
+        Verb::Completions { shell } => print(&completions::script(shell).map_err(unwritable)?),
+        Verb::Manual { directory } => clap_mangen::generate_to(help::command(), directory)
+            .map(|()| Exit::Done)
+            .map_err(unwritable),
         Verb::Number { verb } => site::section::run(&session()?, "number", None, verb),
         Verb::Doctor => operations::doctor::run(&session()?),
         Verb::Node { verb } => cluster::node::run(&session()?, verb),
@@ -378,6 +384,10 @@ fn print(text: &str) -> Result<Exit, Failure> {
     render::print(text)
         .map(|()| Exit::Done)
         .map_err(|error| Failure::terminal(format!("cannot write to stdout: {error}")))
+}
+
+fn unwritable(error: std::io::Error) -> Failure {
+    Failure::terminal(format!("cannot write the output: {error}"))
 }
 
 /// A command id that is unique on this machine.

@@ -183,7 +183,12 @@ fn unpacked_package_founds_and_runs_a_node() {
     }
     let libraries = root.join("usr/share/doc/strowger/libraries.txt.gz");
     let libraries = succeeds(Command::new("zcat").arg(libraries));
-    for name in ["\nrocksdb v", "/rocksdb/LICENSE.Apache\n", "Copyright (c) "] {
+    for name in [
+        "\nrocksdb v",
+        "/rocksdb/LICENSE.Apache\n",
+        "Copyright (c) ",
+        "  jssip, in the web pages\n",
+    ] {
         assert!(libraries.contains(name), "{name:?}");
     }
     verify_units(&root);
@@ -195,13 +200,29 @@ fn unpacked_package_founds_and_runs_a_node() {
         }
         command
     };
-    let complete = |words: &[&str]| {
-        let mut command = Command::new(root.join("usr/lib/strowger/complete"));
-        succeeds(command.arg(root.join("usr/bin/strowger")).args(words))
+    let complete = |script: &str| {
+        let mut shell = Command::new("bash");
+        shell.env(
+            "PATH",
+            format!("{}:/usr/bin:/bin", root.join("usr/bin").display()),
+        );
+        succeeds(shell.args(["-c", script]).current_dir(&root))
     };
-    assert!(complete(&["node", ""]).contains("invite\tPrint"));
-    assert!(complete(&["node", "list", "-o", ""]).contains("json"));
-    let manual = root.join("usr/share/man/man1/strowger.1.gz");
+    let press_tab = |line: &str| {
+        complete(&format!(
+            r#"source usr/share/bash-completion/completions/strowger
+            COMP_WORDS=({line}) COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+            read -ra spec < <(complete -p "$COMP_WORDS")
+            "${{spec[-2]}}" "$COMP_WORDS" "${{COMP_WORDS[-1]}}"
+            echo "${{COMPREPLY[@]}}""#
+        ))
+    };
+    assert_eq!(press_tab("strowger node inv"), "invite\n");
+    assert_eq!(press_tab("strowger node list -o j"), "json\n");
+    assert_eq!(press_tab("strowgerd ini"), "init\n");
+    let saved_script = "strowger completions engine | bash -s -- strowger node ''";
+    assert!(complete(saved_script).contains("invite\tPrint"));
+    let manual = root.join("usr/share/man/man1/strowger-node-invite.1.gz");
     let manual = succeeds(Command::new("zcat").arg(manual));
     assert!(manual.contains("strowger node invite") && manual.contains("\\-\\-ttl\\-s"));
 
