@@ -15,6 +15,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 pub use strowger_types::CONTACT_KIND;
+use strowger_types::wire;
 
 use self::name::Name;
 
@@ -105,6 +106,12 @@ macro_rules! minted_id {
         impl fmt::Debug for $name {
             fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
                 fmt::Display::fmt(self, out)
+            }
+        }
+
+        impl From<$name> for wire::$name {
+            fn from(id: $name) -> Self {
+                Self(id.to_string())
             }
         }
 
@@ -225,6 +232,12 @@ impl fmt::Debug for NodeId {
     }
 }
 
+impl From<NodeId> for wire::NodeId {
+    fn from(id: NodeId) -> Self {
+        Self(id.to_string())
+    }
+}
+
 impl FromStr for NodeId {
     type Err = ParseIdError;
 
@@ -322,6 +335,12 @@ impl CustomerId {
     /// An id for a customer who has none in the company's own system, from a minted value.
     pub fn minted(value: u64) -> Self {
         Self::from(minted_name("cust", value))
+    }
+}
+
+impl From<&CustomerId> for wire::CustomerId {
+    fn from(id: &CustomerId) -> Self {
+        id.as_str().into()
     }
 }
 

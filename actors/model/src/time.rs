@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
+use strowger_types::wire::Timestamp;
 
 use crate::encoding::{decode_row, encode_row};
 
@@ -89,6 +90,12 @@ impl Serialize for TimeMs {
 
 fn shifted(at: TimeMs) -> TimeMs {
     SHIFT.get().map_or(at, |shift| shift.instant(at))
+}
+
+impl From<TimeMs> for Timestamp {
+    fn from(at: TimeMs) -> Self {
+        Self(at.rfc3339())
+    }
 }
 
 impl fmt::Display for TimeMs {

@@ -11,6 +11,7 @@ mod enums;
 pub mod misread;
 pub mod srtp;
 mod tls;
+pub mod wire;
 
 /// The built-in record kind that holds a customer's contact history.
 pub const CONTACT_KIND: &str = "contact";

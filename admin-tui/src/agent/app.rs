@@ -310,7 +310,7 @@ impl App {
         let messages = self.desk.messages.iter();
         let newest = messages.max_by_key(|message| &message.at)?;
         let is_recent = self.since(&newest.at, now) < MESSAGE_MS;
-        (is_recent && newest.at > self.read_until).then_some(newest)
+        (is_recent && *newest.at > *self.read_until).then_some(newest)
     }
 
     /// Time since a moment of the exchange, ms.
@@ -400,7 +400,7 @@ impl App {
         }
         let newest = desk.messages.iter().map(|message| &message.at).max();
         if let Some(newest) = newest.filter(|newest| **newest != self.message.0) {
-            self.message = (newest.clone(), now);
+            self.message = (newest.to_string(), now);
         }
         self.tell_unanswered(&desk, now);
         self.desk = desk;
@@ -421,7 +421,7 @@ impl App {
         let Some(vain) = vain.filter(|vain| vain.at != self.vain_at) else {
             return;
         };
-        self.vain_at.clone_from(&vain.at);
+        self.vain_at = vain.at.to_string();
         let why = self.say(match vain.why.as_str() {
             "busy" => Text::VainBusy,
             "no_answer" => Text::VainNoAnswer,
@@ -622,8 +622,8 @@ impl App {
     fn customer_at(&self, place: usize) -> Option<Action> {
         let candidates = &self.desk.card.as_ref()?.candidates;
         Some(Action::CallCustomer {
-            call: self.desk.call.as_ref()?.id.clone(),
-            customer: Some(candidates.get(place)?.id.clone()),
+            call: self.desk.call.as_ref()?.id.to_string(),
+            customer: Some(candidates.get(place)?.id.to_string()),
         })
     }
 
@@ -663,7 +663,7 @@ impl App {
     }
 
     fn act(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.clone());
+        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
         let (call, agent) = (call.unwrap_or_default(), self.desk.agent.clone());
         let action = match act {
             AgentKeyAction::Answer => Action::Answer { call },
@@ -727,7 +727,7 @@ impl App {
 
     /// Carries out the action for which a number or a question was typed.
     fn typed(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.clone());
+        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
         let call = call.unwrap_or_default();
         if text.trim().is_empty() {
             return self.submit_empty(act, now);

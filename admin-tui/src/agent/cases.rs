@@ -1,6 +1,6 @@
 //! The agent's own cases while there is no call: the most urgent first, and one of them at hand for the keys.
 
-use strowger_api::{Case, Desk};
+use strowger_api::{Case, CaseId, Desk};
 
 use crate::text;
 
@@ -10,11 +10,11 @@ pub struct Cases {
     /// All of them, if the agent has asked for them; else only those that are due are shown.
     pub all: Option<Vec<Case>>,
     /// The case that the agent has chosen; else the most urgent one is at hand.
-    picked: Option<String>,
+    picked: Option<CaseId>,
     /// The chosen case with its notes.
     pub opened: Option<Case>,
     /// The case that the agent changes. Another one may be the most urgent by the time that the note is written.
-    pub meant: Option<String>,
+    pub meant: Option<CaseId>,
     /// The note that is being written, until the exchange has it.
     pub note: String,
 }
@@ -22,7 +22,7 @@ pub struct Cases {
 /// The first time at which something is due for a case; none of an unlimited one.
 pub fn due_at(case: &Case) -> Option<&str> {
     let dates = [&case.call_back_at, &case.step_due_at, &case.due_at];
-    let dates = dates.into_iter().flatten().map(String::as_str);
+    let dates = dates.into_iter().flatten().map(|date| date.as_str());
     dates.min_by_key(|date| text::instant_ms(date).unwrap_or(i64::MAX))
 }
 
@@ -71,7 +71,7 @@ impl Cases {
     pub fn select(&mut self, desk: &Desk, place: usize) -> Option<String> {
         let id = desk.cases.get(place)?.id.clone();
         self.picked = Some(id.clone());
-        Some(id)
+        Some(id.into())
     }
 
     /// A case was read, or changed. One that is closed leaves the lists.

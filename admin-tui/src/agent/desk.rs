@@ -75,7 +75,7 @@ pub fn script_answers<'d>(desk: &'d Desk, followed: &'d ScriptProgress) -> &'d [
     let (Some(call), Some(script)) = (&desk.call, &desk.script) else {
         return &[];
     };
-    if followed.call == call.id && followed.script == script.name {
+    if call.id == followed.call && followed.script == script.name {
         return &followed.answers;
     }
     let known = call.scripts.iter().find(|one| one.script == script.name);

@@ -141,7 +141,7 @@ impl WrapUpEditor {
     pub fn apply_to(&self, desk: &mut Desk) {
         let has_any = self.case.is_some() || self.next.is_some();
         desk.draft = has_any.then(|| DeskDraft {
-            call: self.call.clone(),
+            call: self.call.as_str().into(),
             case: self.case.clone(),
             next: self.next.clone(),
         });
@@ -326,7 +326,8 @@ pub fn existing_case(desk: &Desk) -> Option<String> {
         return draft.case.clone();
     }
     let of_task = desk.tasks.task.as_ref().and_then(|task| task.case.clone());
-    of_task.or_else(|| Some(desk.call.as_ref()?.cases.first()?.id.clone()))
+    let of_task = of_task.map(String::from);
+    of_task.or_else(|| Some(desk.call.as_ref()?.cases.first()?.id.to_string()))
 }
 
 /// The cases among which a digit chooses: a new one of each kind, and those that are open.
@@ -341,7 +342,7 @@ pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest
     });
     let open = open_cases(desk).into_iter().map(|case| {
         let wish = CaseRequest {
-            case: Some(case.id.clone()),
+            case: Some(case.id.to_string()),
             ..CaseRequest::default()
         };
         (case_label(case), wish)

@@ -101,8 +101,12 @@ impl Mirror {
         );
         self.agents
             .extend(changes.agents.into_iter().map(|row| (row.id.clone(), row)));
-        self.calls
-            .extend(changes.calls.into_iter().map(|row| (row.id.clone(), row)));
+        self.calls.extend(
+            changes
+                .calls
+                .into_iter()
+                .map(|row| (row.id.to_string(), row)),
+        );
         let whole = match topic {
             Topic::Agents => TopicResponse::Agents(self.agents.values().cloned().collect()),
             Topic::Calls => TopicResponse::Calls(self.calls.values().cloned().collect()),

@@ -19,7 +19,7 @@ fn give(action: Action) -> Vec<Effect> {
 impl App {
     /// Carries out such a key.
     pub(super) fn act_for_customer(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.clone());
+        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
         let call = call.unwrap_or_default();
         let answered = |result: &str| Action::Offer {
             call: call.clone(),
@@ -41,7 +41,7 @@ impl App {
             }
             AgentKeyAction::CallBack => {
                 let case = self.cases.selected(&self.desk);
-                let case = case.map(|case| case.id.clone());
+                let case = case.map(|case| case.id.to_string());
                 return case.map_or_else(Vec::new, |case| give(Action::CaseCall { case }));
             }
             AgentKeyAction::Step => {
@@ -169,7 +169,7 @@ impl App {
             }
             AgentKeyAction::Lead => return Some(self.write_lead(act, name)),
             AgentKeyAction::LeadProduct => {
-                let product = self.talk.products.get(place)?.id.clone();
+                let product = self.talk.products.get(place)?.id.to_string();
                 return Some(self.write_lead(act, product));
             }
             AgentKeyAction::CaseField => {
@@ -181,13 +181,13 @@ impl App {
                 return Some(give(Action::LeadCall { lead }));
             }
             AgentKeyAction::Secret => {
-                let call = self.desk.call.as_ref()?.id.clone();
+                let call = self.desk.call.as_ref()?.id.to_string();
                 let secret = Some(self.desk.secrets.get(place)?.name.clone());
                 return Some(give(Action::CallSecret { call, secret }));
             }
             AgentKeyAction::SkipFields => return Some(vec![self.skip_fields(place)?]),
             AgentKeyAction::Never => {
-                let call = self.desk.call.as_ref()?.id.clone();
+                let call = self.desk.call.as_ref()?.id.to_string();
                 return Some(give(Action::OptOut { call }));
             }
             AgentKeyAction::CloseCase => {
@@ -277,7 +277,7 @@ impl App {
     /// Changes the case that the agent has meant.
     fn change_case(&self, wish: CaseRequest) -> Vec<Effect> {
         let case = self.cases.meant.clone();
-        let change = case.map(|case| Effect::Change(case, Box::new(wish)));
+        let change = case.map(|case| Effect::Change(case.into(), Box::new(wish)));
         change.into_iter().collect()
     }
 }

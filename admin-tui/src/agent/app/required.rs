@@ -60,7 +60,7 @@ impl App {
     pub(super) fn skip_fields(&self, index: usize) -> Option<Effect> {
         let request = FieldSkipRequest {
             reason: SKIP_REASONS.get(index)?.0.to_owned(),
-            call: Some(self.desk.wrap_up.as_ref()?.call.clone()),
+            call: Some(self.desk.wrap_up.as_ref()?.call.to_string()),
         };
         Some(Effect::SkipFields(self.desk.agent.clone(), request))
     }

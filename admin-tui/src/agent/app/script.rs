@@ -20,7 +20,7 @@ impl App {
         let mut answers = script_answers(desk, &self.followed).to_vec();
         answers.push(choice.label.clone());
         self.followed = ScriptProgress {
-            call: call.id.clone(),
+            call: call.id.to_string(),
             script: script.name.clone(),
             answers,
         };

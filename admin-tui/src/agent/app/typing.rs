@@ -72,7 +72,7 @@ impl App {
         self.expire_input();
         let last = self.send_note();
         self.note = Note {
-            call: call.id,
+            call: call.id.into(),
             text: call.note.unwrap_or_default(),
             due: None,
         };

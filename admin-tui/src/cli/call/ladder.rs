@@ -96,7 +96,7 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
         let fields: Vec<String> = fields.collect();
         let what = format!("{}  {}", step.what, fields.join(", "));
         json!({
-            "time": time.unwrap_or_else(|_| step.at.clone()),
+            "time": time.unwrap_or_else(|_| step.at.to_string()),
             "peer": peer.unwrap_or_default(),
             "way": way,
             "node": step.node.as_deref().unwrap_or_default(),

@@ -106,7 +106,7 @@ fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure>
         }
         if Instant::now() >= until {
             return Err(Failure::Draining {
-                node: node.id,
+                node: node.id.into(),
                 calls: node.calls,
             });
         }

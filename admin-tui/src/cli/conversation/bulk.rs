@@ -136,9 +136,9 @@ impl SelectionFilter {
                 one.subject.to_lowercase().contains(&subject)
                     && self.queue.as_ref().is_none_or(|queue| *queue == one.queue)
             });
-            ids.extend(selected.map(|one| one.id.clone()));
+            ids.extend(selected.map(|one| one.id.to_string()));
             match page.get(PAGE - 1) {
-                Some(last) => query[0].1 = Some(last.id.clone()),
+                Some(last) => query[0].1 = Some(last.id.to_string()),
                 None => return Ok(ids),
             }
         }

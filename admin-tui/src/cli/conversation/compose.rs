@@ -174,7 +174,7 @@ impl Extras {
             let uploader = session.client.fork(UPLOAD_TIMEOUT)?;
             let json = uploader.upload(request.params(&[("name", name)]).json(), &bytes)?;
             let file: MessageAttachment = uploader.decode(&json)?;
-            ids.push(file.id);
+            ids.push(file.id.into());
         }
         Ok(ids)
     }

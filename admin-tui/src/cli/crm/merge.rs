@@ -43,7 +43,7 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
     }
     let done = merge(session, asked, false)?;
     if session.output == Output::Table {
-        let [from, into] = [&done.customer, &done.into].map(|id| text::sanitise(id));
+        let [from, into] = [&*done.customer, &done.into].map(text::sanitise);
         return session.print(&format!("merged {from} into {into}\n"));
     }
     session.one(&shape::MERGE, &row(&done))

@@ -222,7 +222,10 @@ pub(super) fn download_audio(
 /// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
 pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, String), Failure> {
     let made = client.call(ops::recording_link(id))?;
-    Ok((external_endpoint(client).url(&made.path), made.expires_at))
+    Ok((
+        external_endpoint(client).url(&made.path),
+        made.expires_at.into(),
+    ))
 }
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_api::{Case, ops};
+use strowger_api::{Case, Timestamp, ops};
 
 use super::{Plan, UserAction, WriteRequest, item};
 use crate::console::app::App;
@@ -143,7 +143,7 @@ impl App {
         let before = before.split_last().map_or(&[][..], |(_, before)| before);
         let steps = after.iter().chain(before);
         let items = steps.map(|step| item(&step.title, &step.title)).collect();
-        let then = PromptPurpose::Serve(CustomerAction::Advance(case.id.clone()));
+        let then = PromptPurpose::Serve(CustomerAction::Advance(case.id.to_string()));
         let text = with("next step for {case}");
         Plan::Ask(InputPrompt::choice(text, then, items))
     }
@@ -211,7 +211,7 @@ impl App {
         let who = target_name(model, &Target::new(TargetKind::Case, id));
         let with = |text: &str, to: &str| words.format(text, &[("case", who.as_str()), ("to", to)]);
         let before = model.find_case(id);
-        let is_ahead = |time: &&String| model.is_future(time);
+        let is_ahead = |time: &&Timestamp| model.is_future(time);
         let deed = match &service {
             CustomerAction::Assign(_) => {
                 let to = owner_label(model, words, answer);

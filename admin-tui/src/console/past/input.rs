@@ -58,7 +58,7 @@ impl App {
                 }) => {
                     let caller = self.model.unreached.iter().find(|one| one.id == id);
                     let last = caller.and_then(|caller| caller.last_call.clone());
-                    self.open_replay(None, last.or(Some(id)));
+                    self.open_replay(None, Some(last.map_or(id, String::from)));
                 }
                 Some(Target {
                     kind: TargetKind::Talk,

@@ -77,7 +77,7 @@ impl PastModel {
         if let PastData::Replay(replay) = &response.data
             && response.path == self.replay_path()
         {
-            self.instant = Some(replay.at.clone());
+            self.instant = Some(replay.at.to_string());
             response.path = self.replay_path();
         }
         let slot = if topic == Topic::Past {

@@ -44,7 +44,7 @@ pub(super) fn fetch(client: &Client, path: &str) -> Result<SearchPage, Failure> 
         .filter(|hit| hit.kind == SearchKind::Transcript)
     {
         if let Ok(recording) = client.call(ops::recording_show(&hit.id)) {
-            hit.id = recording.call;
+            hit.id = recording.call.into();
         }
     }
     Ok(page)
@@ -84,7 +84,7 @@ pub(super) fn grid(look: &ViewContext<'_>) -> Grid {
         .map(|hit| {
             let (label, kind, id) = match (hit.kind, &hit.customer) {
                 (SearchKind::Note, Some(customer)) if !hit.id.starts_with("call_") => {
-                    (english("note"), TargetKind::Customer, customer)
+                    (english("note"), TargetKind::Customer, &customer.0)
                 }
                 (SearchKind::Note, _) => (english("note"), TargetKind::Talk, &hit.id),
                 (SearchKind::Call, _) => (english("past call"), TargetKind::Talk, &hit.id),

@@ -1,6 +1,6 @@
 //! Cases: the list with those that are overdue first, one case with its notes, and what makes people call.
 
-use strowger_api::{Case, CaseCount, PastVersion};
+use strowger_api::{Case, CaseCount, PastVersion, Timestamp};
 
 use super::{
     LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_label,
@@ -57,8 +57,12 @@ pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
             optional_text_cell(Some(case.subject.as_str()).filter(|subject| !subject.is_empty())),
         ];
         // The filter also finds a case by its kind, its product, and the ids of people.
-        let people = [&case.customer, &case.owner, &case.call_back_to];
-        let people = people.into_iter().flatten().map(String::as_str);
+        let people = [
+            case.customer.as_deref(),
+            case.owner.as_deref(),
+            case.call_back_to.as_deref(),
+        ];
+        let people = people.into_iter().flatten();
         let fields = case.fields.values().map(String::as_str);
         let also = [case.kind.as_str()].into_iter().chain(people).chain(fields);
         let also: Vec<&str> = also.collect();
@@ -72,13 +76,13 @@ pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
 
 /// The person who waits, by name if it is known.
 fn customer(case: &Case) -> String {
-    let number = case.call_back_to.as_ref().or(case.customer.as_ref());
-    outsider(case.name.as_deref(), number.map_or("-", String::as_str))
+    let number = case.call_back_to.as_deref().or(case.customer.as_deref());
+    outsider(case.name.as_deref(), number.unwrap_or("-"))
 }
 
 /// True if a case should have been closed already, or its customer called.
 fn is_late(look: &ViewContext<'_>, case: &Case) -> bool {
-    let has_passed = |time: &String| look.since(time).is_some_and(|late| late > 0);
+    let has_passed = |time: &Timestamp| look.since(time).is_some_and(|late| late > 0);
     let is_late = case.due_at.iter().chain(&case.call_back_at).any(has_passed);
     case.state != "closed" && (case.overdue || is_late)
 }
@@ -166,7 +170,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(case) = look.model.case.as_deref().filter(|case| case.id == id) else {
         return Vec::new();
     };
-    let moment = |time: &Option<String>| {
+    let moment = |time: &Option<Timestamp>| {
         let time = time.as_deref().map(|time| look.model.local_time(time));
         optional_text_cell(time.as_deref())
     };

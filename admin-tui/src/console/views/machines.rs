@@ -1,6 +1,6 @@
 //! Registered phones and opening hours.
 
-use strowger_api::{Hours, Registration};
+use strowger_api::{Hours, Registration, Timestamp};
 
 use super::{Line, ViewContext, heading};
 use crate::console::grid::{Column, Grid, Tone, left, optional_text_cell, row, text_cell};
@@ -98,7 +98,7 @@ pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(hours) = look.model.hours.iter().find(|hours| hours.name == name) else {
         return Vec::new();
     };
-    let moment = |time: &Option<String>| {
+    let moment = |time: &Option<Timestamp>| {
         let time = time.as_deref().map(|time| look.model.local_time(time));
         optional_text_cell(time.as_deref())
     };

@@ -116,16 +116,24 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         (
             look.translate("customer"),
             TargetKind::Customer,
-            &talk.customer,
+            talk.customer.as_deref(),
         ),
-        (look.translate("queue"), TargetKind::Queue, &talk.queue),
-        (look.translate("agent"), TargetKind::Agent, &talk.agent),
+        (
+            look.translate("queue"),
+            TargetKind::Queue,
+            talk.queue.as_deref(),
+        ),
+        (
+            look.translate("agent"),
+            TargetKind::Agent,
+            talk.agent.as_deref(),
+        ),
     ] {
         let Some(thing) = thing else { continue };
         let shown = match kind {
             TargetKind::Agent => agent_display_name(look.model, thing),
             TargetKind::Customer => outsider(talk.name.as_deref(), thing),
-            _ => thing.clone(),
+            _ => thing.to_string(),
         };
         lines.push(field(name, cell(&shown)).of(kind, thing));
     }

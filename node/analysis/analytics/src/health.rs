@@ -72,7 +72,7 @@ impl Health {
             ("current", None)
         };
         ReportingCopy {
-            node,
+            node: strowger_api::NodeId(node),
             database: database.to_owned(),
             state: state.to_owned(),
             lag_ms: u64::try_from(self.lag().as_millis()).ok(),

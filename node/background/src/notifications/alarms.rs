@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_api::Alarm;
+use strowger_api::{Alarm, Timestamp};
 use strowger_platform::config::MailConfig;
 use strowger_platform::failure::Backoff;
 use strowger_platform::fault::code;
@@ -23,7 +23,7 @@ const FAILURE: &str = "alarm mail";
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
 /// Alarms by code, severity and start. The text is no part of the key, because it has live figures.
-type Alarms = BTreeMap<(String, String, String), Alarm>;
+type Alarms = BTreeMap<(String, String, Timestamp), Alarm>;
 
 /// Sends one message for all alarms that were raised or cleared since the last one.
 pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {

@@ -38,8 +38,8 @@ impl Progress {
     pub fn view(&self) -> strowger_api::ContinuousBackup {
         strowger_api::ContinuousBackup {
             lag_ms: self.lag_ms(),
-            earliest_at: self.window.map(|(from, _)| from.rfc3339()),
-            latest_at: self.window.map(|(_, to)| to.rfc3339()),
+            earliest_at: self.window.map(|(from, _)| from.into()),
+            latest_at: self.window.map(|(_, to)| to.into()),
         }
     }
 }

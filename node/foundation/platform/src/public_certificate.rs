@@ -62,7 +62,7 @@ impl PublicCertificate {
             names: names.collect(),
             issuer: leaf.issuer().to_string(),
             serial: leaf.serial.to_str_radix(16),
-            expires_at: validity.end.rfc3339(),
+            expires_at: validity.end.into(),
         };
         Ok(Self {
             key: Arc::new(key),

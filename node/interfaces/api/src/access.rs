@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{Timestamp, TokenId};
+
 /// The request header with a reason for the audit log, as percent-encoded UTF-8.
 pub const REASON_HEADER: &str = "strowger-reason";
 
@@ -10,7 +12,7 @@ pub const REASON_HEADER: &str = "strowger-reason";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Token {
     /// `tok_…`.
-    pub id: String,
+    pub id: TokenId,
     /// Name of the user or application; may be empty.
     pub name: String,
     /// `admin`, `supervisor`, `team_lead`, `agent`, `reader`, `auditor` or `user`.
@@ -37,11 +39,11 @@ pub struct Token {
     #[serde(default)]
     pub auto_answer: bool,
     /// When it was created.
-    pub created_at: String,
+    pub created_at: Timestamp,
     /// Name of the token that created it.
     pub created_by: String,
     /// Expiry time; `null` if valid until revoked.
-    pub expires_at: Option<String>,
+    pub expires_at: Option<Timestamp>,
 }
 
 /// A request to create a token.
@@ -85,9 +87,9 @@ pub struct NewToken {
     /// The token itself.
     pub token: String,
     /// Id.
-    pub id: String,
+    pub id: TokenId,
     /// Expiry time; `null` if valid until revoked.
-    pub expires_at: Option<String>,
+    pub expires_at: Option<Timestamp>,
 }
 
 /// The new admin token of the cluster.
@@ -105,7 +107,7 @@ pub struct AuditEntry {
     /// Pagination cursor; pass it as `before`.
     pub cursor: String,
     /// When it was committed.
-    pub at: String,
+    pub at: Timestamp,
     /// The name of the token.
     pub by: String,
     /// The id of the token; `null` for the admin token of the cluster.

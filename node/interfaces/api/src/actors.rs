@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::NodeId;
+
 /// An actor, as its node reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Actor {
@@ -11,7 +13,7 @@ pub struct Actor {
     /// The name or id within its kind.
     pub id: String,
     /// `null` if no node holds a service address.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// `running`; `starting` if its node has not started it yet; `unknown` if that node does not respond.
     pub state: String,
     /// Restarts after a panic on this node, since the daemon started; `null` unless it is running.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// An active alarm. There is one per cause, however many nodes, agents or trunks it affects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Alarm {
@@ -13,7 +15,7 @@ pub struct Alarm {
     /// Description of the problem.
     pub what: String,
     /// Start time.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// How many nodes, agents, trunks … are affected.
     pub count: u64,
     /// Suggested action.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CaseId, CustomerId, Timestamp};
+
 /// A place that takes appointments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -26,9 +28,9 @@ pub struct Station {
 #[serde(default)]
 pub struct AppointmentSlot {
     /// Start time.
-    pub start_at: String,
+    pub start_at: Timestamp,
     /// End time.
-    pub end_at: String,
+    pub end_at: Timestamp,
     /// Start in the station's time zone, such as `2027-01-04 09:00`.
     pub local_start: String,
     /// Bookings that overlap it.
@@ -42,21 +44,21 @@ pub struct AppointmentSlot {
 #[serde(default)]
 pub struct Appointment {
     /// The case.
-    pub case: String,
+    pub case: CaseId,
     /// Customer id.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The station.
     pub station: String,
     /// Start time.
-    pub start_at: String,
+    pub start_at: Timestamp,
     /// End time.
-    pub end_at: String,
+    pub end_at: Timestamp,
     /// Start in the station's time zone.
     pub local_start: String,
     /// `booked`, `completed`, `no_show` or `cancelled`.
     pub state: String,
     /// When the reminder is due.
-    pub remind_at: Option<String>,
+    pub remind_at: Option<Timestamp>,
     /// Number of times rescheduled.
     pub rescheduled: u32,
 }

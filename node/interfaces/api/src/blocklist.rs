@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A blocklist entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BlockedCaller {
@@ -13,7 +15,7 @@ pub struct BlockedCaller {
     /// Who added it.
     pub added_by: String,
     /// When.
-    pub added_at: String,
+    pub added_at: Timestamp,
     /// Trunk calls rejected so far.
     pub calls: u64,
 }

@@ -6,13 +6,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Alarm;
+use crate::{CallId, CustomerId, Timestamp};
 
 /// The supervisor dashboard. Lists are sorted worst first and truncated to a few dozen entries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Board {
     /// Response timestamp.
-    pub at: String,
+    pub at: Timestamp,
     /// The tenant's time zone, such as `Asia/Shanghai`.
     pub timezone: String,
     /// Active calls.
@@ -54,7 +55,7 @@ pub struct BoardQueue {
     /// Waiting callers already assigned to an agent, who is ringing or hearing the whisper announcement.
     pub ringing: u64,
     /// Arrival time of the longest-waiting caller; `null` if the queue is empty.
-    pub waiting_since_at: Option<String>,
+    pub waiting_since_at: Option<Timestamp>,
     /// Agents available for its calls.
     pub free: u64,
     /// Agents ringing, on a call, holding or in wrap-up.
@@ -81,7 +82,7 @@ pub struct BoardQueue {
     /// Web chats that are waiting or offered. `waiting` excludes them.
     pub chats: u64,
     /// When the oldest of them entered the queue.
-    pub chats_since_at: Option<String>,
+    pub chats_since_at: Option<Timestamp>,
     /// The live thresholds it has reached: `waiting`, `wait`, `service_level` or `abandons`. Empty in totals.
     pub breaches: Vec<String>,
 }
@@ -97,7 +98,7 @@ impl BoardQueue {
         self.waiting_since_at
             .iter()
             .chain(&self.chats_since_at)
-            .map(String::as_str)
+            .map(Timestamp::as_str)
             .min()
     }
 
@@ -118,7 +119,7 @@ pub struct BoardChannel {
     /// Conversations that are waiting or offered.
     pub waiting: u64,
     /// When the oldest of them entered the queue.
-    pub waiting_since_at: Option<String>,
+    pub waiting_since_at: Option<Timestamp>,
     /// Statistics since midnight in the tenant's time zone.
     pub today: BoardService,
     /// Statistics for the 15-minute intervals that overlap the last 30 minutes.
@@ -154,19 +155,19 @@ pub struct BoardService {
 #[serde(default)]
 pub struct BoardCaller {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Phone number.
     pub from: String,
     /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The customer's VIP tier.
     pub tier: Option<String>,
     /// Priority, added to the wait time score.
     pub priority: i64,
     /// When the caller entered the queue.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// Wait reason: `rings` (offered to `agent`), `kept` (reserved for `agent`), `nobody_at_work`, `nobody_free`,
     /// `skills` (no Ready agent has them), `missed` (every Ready agent missed the call), `turn` (an agent is
     /// available for this or an earlier caller) or `unheard` (nothing received yet from an unauthenticated caller).
@@ -203,7 +204,7 @@ pub struct BoardAgent {
     /// State, as in the list of agents.
     pub state: String,
     /// When this state began.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// The issue: `help` (requested a supervisor), `pause_over` (Not ready for longer than `limit_ms`), `missed`
     /// (Not ready after missed offers), `hold` (long hold), `no_phone`, `long_talk` (`limit_ms` is typical),
     /// `paused`, `pause_follows` or `sign_out_follows`.
@@ -215,7 +216,7 @@ pub struct BoardAgent {
     /// True if action is needed.
     pub is_urgent: bool,
     /// The active call.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
 }
 
 /// A call that looks stuck.
@@ -223,13 +224,13 @@ pub struct BoardAgent {
 #[serde(default)]
 pub struct BoardCall {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Caller.
     pub from: String,
     /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The agent.
     pub agent: Option<String>,
     /// `no_sound_from` or `no_sound_to` a party, or `hold`.
@@ -237,7 +238,7 @@ pub struct BoardCall {
     /// The party with no audio in one direction.
     pub party: Option<String>,
     /// Start time, if known.
-    pub since_at: Option<String>,
+    pub since_at: Option<Timestamp>,
 }
 
 /// A caller who abandoned a queue and has not been reached since.
@@ -246,7 +247,7 @@ pub struct BoardCall {
 #[schema(as = Unreached)]
 pub struct AbandonedCaller {
     /// The first abandoned call.
-    pub id: String,
+    pub id: CallId,
     /// Queue of the last abandoned call.
     pub queue: String,
     /// Phone number.
@@ -254,27 +255,27 @@ pub struct AbandonedCaller {
     /// Customer name, or caller ID name.
     pub name: Option<String>,
     /// The customer, if known.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Number of abandoned calls.
     pub times: u64,
     /// Total wait across these calls.
     pub waited_ms: u64,
     /// Time of the first abandon.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// Time of the last abandon.
-    pub last_at: String,
+    pub last_at: Timestamp,
     /// The last abandoned call, if there were several.
     #[serde(default)]
-    pub last_call: Option<String>,
+    pub last_call: Option<CallId>,
     /// The caller's number as dialled from an extension; `null` if there is no outbound route.
     pub dial: Option<String>,
     /// The caller's pending callback in the queue.
-    pub callback: Option<String>,
+    pub callback: Option<CallId>,
     /// Why a callback cannot be scheduled: `queue` (callbacks disabled) or `route` (no outbound route); otherwise
     /// `null`.
     pub no_callback: Option<String>,
     /// An active call with the caller that is not yet connected.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// `waits` if the caller is queued again, `called` if being called.
     pub live: Option<String>,
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{NodeId, Timestamp};
+
 /// The trusted CAs, as the responding node has stored them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CaStatus {
@@ -24,7 +26,7 @@ pub struct CaCertificate {
     /// SHA-256 fingerprint.
     pub fingerprint: String,
     /// `null` if it never expires.
-    pub expires_at: Option<String>,
+    pub expires_at: Option<Timestamp>,
     /// The certificate in PEM format.
     pub pem: String,
 }
@@ -33,7 +35,7 @@ pub struct CaCertificate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CaNode {
     /// Node id.
-    pub node: String,
+    pub node: NodeId,
     /// `current` or `behind` in a rotation, `renewed` after a renewal, or `unreachable`.
     pub state: String,
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::CallId;
+
 /// A call to originate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct NewCall {
@@ -33,7 +35,7 @@ pub struct NewCall {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CallResult {
     /// Call id.
-    pub call: String,
+    pub call: CallId,
 }
 
 /// A blind or attended transfer.

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{InteractionId, Timestamp};
+
 /// A campaign's results since its start, including expired tasks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -98,9 +100,9 @@ pub struct TaskResponse {
     /// Survey answers by question. A spoken answer is a recording id.
     pub answers: BTreeMap<String, String>,
     /// The conversation with its SMS or e-mail.
-    pub interaction: Option<String>,
+    pub interaction: Option<InteractionId>,
     /// When that message was queued.
-    pub sent_at: Option<String>,
+    pub sent_at: Option<Timestamp>,
     /// Its delivery status.
     pub delivery: Option<String>,
 }

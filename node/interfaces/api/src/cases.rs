@@ -6,13 +6,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::KindField;
+use crate::{CallId, CaseId, CustomerId, Timestamp};
 
 /// A case.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Case {
     /// `case_…`.
-    pub id: String,
+    pub id: CaseId,
     /// Its ID in the system or file that it came from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_id: Option<String>,
@@ -27,20 +28,20 @@ pub struct Case {
     /// Owner: `agent:…`, `team:…` or `queue:…`; `null` if unassigned.
     pub owner: Option<String>,
     /// Due time.
-    pub due_at: Option<String>,
+    pub due_at: Option<Timestamp>,
     /// True if past its due time.
     pub overdue: bool,
     /// Promised callback time.
-    pub call_back_at: Option<String>,
+    pub call_back_at: Option<Timestamp>,
     /// Earliest possible callback, if the campaign is not calling at the promised time. Not included in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub call_possible_at: Option<String>,
+    pub call_possible_at: Option<Timestamp>,
     /// Current step.
     pub step: Option<String>,
     /// Due time of the current step.
-    pub step_due_at: Option<String>,
+    pub step_due_at: Option<Timestamp>,
     /// Customer id.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Customer name.
     pub name: Option<String>,
     /// Phone number of an unidentified customer.
@@ -52,7 +53,7 @@ pub struct Case {
     /// The queue of the first call.
     pub queue: Option<String>,
     /// Related calls, starting with the originating call.
-    pub calls: Vec<String>,
+    pub calls: Vec<CallId>,
     /// Appointments, oldest first. Only the last can be `booked`.
     pub appointments: Vec<super::Appointment>,
     /// Field values, by name.
@@ -63,11 +64,11 @@ pub struct Case {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<CaseActionRun>,
     /// When it was first opened.
-    pub opened_at: String,
+    pub opened_at: Timestamp,
     /// When it was last changed.
-    pub updated_at: String,
+    pub updated_at: Timestamp,
     /// When it was closed.
-    pub closed_at: Option<String>,
+    pub closed_at: Option<Timestamp>,
     /// Number of times reopened.
     pub reopened: u64,
     /// Incremented on each change, starting at 1.
@@ -81,7 +82,7 @@ pub struct Case {
 #[serde(default)]
 pub struct CaseNote {
     /// When it was written.
-    pub at: String,
+    pub at: Timestamp,
     /// Name of the author's token.
     pub by: Option<String>,
     /// The note.
@@ -95,7 +96,7 @@ pub struct CaseActionRun {
     /// The action's name.
     pub action: String,
     /// When it was triggered.
-    pub at: String,
+    pub at: Timestamp,
     /// `done`, `skipped`, or the state of its job.
     pub state: String,
     /// The error, the reason for skipping, or the id of the message or task.
@@ -207,9 +208,9 @@ pub struct CaseCounts {
     /// Grouping dimension.
     pub by: String,
     /// Start of the period.
-    pub from_at: String,
+    pub from_at: Timestamp,
     /// End of the period.
-    pub to_at: String,
+    pub to_at: Timestamp,
     /// Groups, most cases opened in the period first; at most 1,000.
     pub rows: Vec<CaseCount>,
 }

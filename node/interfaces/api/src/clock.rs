@@ -3,13 +3,15 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// Cluster time, and how far retention trusts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterClock {
     /// The time that new records get.
-    pub now_at: String,
+    pub now_at: Timestamp,
     /// The time by which data expires.
-    pub retention_at: String,
+    pub retention_at: Timestamp,
     /// The size of the jumps that await confirmation; 0 if there are none.
     pub unconfirmed_ms: u64,
 }

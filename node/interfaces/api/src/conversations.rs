@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{AttachmentId, CaseId, CustomerId, InteractionId, Timestamp};
+
 /// A conversation, without its messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Conversation {
     /// `int_…`.
-    pub id: String,
+    pub id: InteractionId,
     /// `chat`, `email`, `sms`, `connector` or `fax`.
     pub channel: String,
     /// The channel account, such as `email:support`.
@@ -41,7 +43,7 @@ pub struct Conversation {
     /// The display name of `owner`, for agents' tokens.
     pub owner_name: Option<String>,
     /// The end of its snooze.
-    pub snoozed_until: Option<String>,
+    pub snoozed_until: Option<Timestamp>,
     /// Why it needs an agent again: `reply`, `bounce`, `snooze`, `timeout` or `assigned`.
     pub reopened: Option<String>,
     /// The conversation that has its messages.
@@ -55,15 +57,15 @@ pub struct Conversation {
     #[schema(required)]
     pub priority: i64,
     /// When the offer times out.
-    pub offer_ends_at: Option<String>,
+    pub offer_ends_at: Option<Timestamp>,
     /// The client.
     pub client: Option<String>,
     /// The customer.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The customer's VIP tier.
     pub tier: Option<String>,
     /// The linked case.
-    pub case: Option<String>,
+    pub case: Option<CaseId>,
     /// The campaign that started it.
     pub campaign: Option<String>,
     /// The customer has ended it.
@@ -71,13 +73,13 @@ pub struct Conversation {
     /// The visitor of an open web chat.
     pub presence: Option<ChatPresence>,
     /// When it began.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// When it was last written in or accepted.
-    pub updated_at: String,
+    pub updated_at: Timestamp,
     /// Since when the customer has been waiting for a reply.
-    pub unanswered_at: Option<String>,
+    pub unanswered_at: Option<Timestamp>,
     /// When it was closed.
-    pub closed_at: Option<String>,
+    pub closed_at: Option<Timestamp>,
     /// `resolved`, `abandoned`, `idle`, `automatic`, `imported`, `set_aside`, `spam` or `merged`.
     pub close_reason: Option<String>,
     /// Time in queues.
@@ -104,7 +106,7 @@ pub struct Conversation {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChatPresence {
     /// Since when the visitor has been disconnected.
-    pub gone_at: Option<String>,
+    pub gone_at: Option<Timestamp>,
     /// The last page that the visitor's browser reported, without query or fragment.
     pub page: Option<String>,
     /// The visitor is typing.
@@ -123,11 +125,11 @@ pub struct ChatTyping {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ConversationMessage {
     /// The conversation.
-    pub interaction: String,
+    pub interaction: InteractionId,
     /// Its sequence number, from 1.
     pub seq: u32,
     /// When it was committed.
-    pub at: String,
+    pub at: Timestamp,
     /// `customer`, `agent`, `note` or `automatic`.
     pub sender: String,
     /// The agent or user who wrote it.
@@ -189,7 +191,7 @@ pub struct ConversationMessage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MessageAttachment {
     /// `att_…`.
-    pub id: String,
+    pub id: AttachmentId,
     /// The file name.
     pub name: String,
     /// The media type that the sender claims; sniffed for the images of an e-mail.
@@ -211,7 +213,7 @@ pub struct MailboxImport {
     /// Why it is paused: `open_conversations`, `disk` or `storage_quota`.
     pub paused_by: Option<String>,
     /// Older mail is not queued.
-    pub start_at: Option<String>,
+    pub start_at: Option<Timestamp>,
     /// Messages still to examine for the queue.
     pub backlog: u64,
     /// Unread messages that were not queued, because they predate `start_at`.
@@ -461,11 +463,11 @@ pub struct AgentInbox {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MessageProblem {
     /// The conversation.
-    pub interaction: String,
+    pub interaction: InteractionId,
     /// The message.
     pub seq: u32,
     /// When it was committed.
-    pub at: String,
+    pub at: Timestamp,
     /// The channel account.
     pub account: String,
     /// The external party's address.

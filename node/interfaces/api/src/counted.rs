@@ -3,12 +3,14 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A call event counted in statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Counted)]
 pub struct CountedEvent {
     /// When it happened.
-    pub at: String,
+    pub at: Timestamp,
     /// Metrics that count it, such as `answered` and `answered_late`. CDR lists can be filtered by each.
     pub figures: Vec<String>,
     /// The queue it is attributed to.

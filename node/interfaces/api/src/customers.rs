@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{ComputedProfile, DeskRecord, split_values};
+use crate::{CallId, CustomerId, InteractionId, Timestamp};
 
 /// A customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Customer {
     /// External id, or a generated `cust_…`.
-    pub id: String,
+    pub id: CustomerId,
     /// Name.
     pub name: String,
     /// Manually assigned VIP tier.
@@ -33,11 +34,11 @@ pub struct Customer {
     /// Incremented on each edit, starting at 1.
     pub version: u64,
     /// When the customer was created.
-    pub created_at: String,
+    pub created_at: Timestamp,
     /// When the customer was last edited.
-    pub updated_at: String,
+    pub updated_at: Timestamp,
     /// When the last contact ended.
-    pub last_contact_at: Option<String>,
+    pub last_contact_at: Option<Timestamp>,
     /// The agent who last talked with this customer.
     pub last_agent: Option<String>,
     /// Name of the external CRM it was fetched from; `null` if never fetched.
@@ -45,7 +46,7 @@ pub struct Customer {
     pub fetched_from: Option<String>,
     /// Time of the last fetch.
     #[serde(default)]
-    pub fetched_at: Option<String>,
+    pub fetched_at: Option<Timestamp>,
     /// Author of the last edit: a token name, an import or an external CRM.
     #[serde(default)]
     pub by: Option<String>,
@@ -58,7 +59,7 @@ pub struct Customer {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ConfirmedField {
     /// Timestamp.
-    pub at: String,
+    pub at: Timestamp,
     /// Name of the token that confirmed it.
     pub by: String,
 }
@@ -101,7 +102,7 @@ pub struct MergeRequest {
 #[serde(default)]
 pub struct CustomerMerge {
     /// The merged customer, whose id now resolves to the surviving one.
-    pub customer: String,
+    pub customer: CustomerId,
     /// The surviving customer.
     pub into: String,
     /// False for a dry run.
@@ -139,17 +140,17 @@ pub struct MergeConflict {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Interaction {
     /// `int_…`.
-    pub id: String,
+    pub id: InteractionId,
     /// Timeline cursor; pass it as `after`.
     pub cursor: String,
     /// Start time.
-    pub at: String,
+    pub at: Timestamp,
     /// `call`, `message` (voicemail only), `callback`, `campaign`, `visit`, or a conversation's channel, such as `chat`.
     pub channel: String,
     /// `in` (inbound) or `out` (outbound).
     pub direction: String,
     /// The call; `null` for a contact that was imported.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// Queue.
     pub queue: Option<String>,
     /// Agent who handled the call.
@@ -350,11 +351,11 @@ pub struct CustomerImport {
     /// Rows rejected.
     pub rejected: u64,
     /// Start time.
-    pub began_at: String,
+    pub began_at: Timestamp,
     /// When the last batch was accepted.
-    pub updated_at: String,
+    pub updated_at: Timestamp,
     /// When the last row was processed.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
     /// The id under `/v1/import-runs` by which it can be undone; absent if there is nothing to undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
@@ -383,11 +384,11 @@ pub struct CustomerSync {
     /// Rows rejected.
     pub rejected: u64,
     /// Start of the current or last run.
-    pub began_at: Option<String>,
+    pub began_at: Option<Timestamp>,
     /// When the last row was imported.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
     /// Start of the next run; `null` if one is running or due.
-    pub next_at: Option<String>,
+    pub next_at: Option<Timestamp>,
     /// Failures since the last successful run.
     pub failures: u32,
     /// Reason for the last failure.
@@ -402,9 +403,9 @@ pub struct PendingWriteBack {
     /// Name of the external CRM.
     pub crm: String,
     /// Call id; see its CDR for details.
-    pub call: String,
+    pub call: CallId,
     /// When it was queued.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// The external party's number.
     pub number: String,
     /// Caller.
@@ -414,7 +415,7 @@ pub struct PendingWriteBack {
     /// The agent who answered.
     pub agent: Option<String>,
     /// The customer at the other end.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Customer name.
     pub name: Option<String>,
 }
@@ -436,7 +437,7 @@ pub struct ScreenPopTest {
     /// The response, by lookup field name.
     pub answer: BTreeMap<String, String>,
     /// Local customer id.
-    pub id: Option<String>,
+    pub id: Option<CustomerId>,
     /// Name.
     pub name: Option<String>,
     /// VIP tier.

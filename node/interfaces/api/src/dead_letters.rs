@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A failed job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetter {
@@ -19,7 +21,7 @@ pub struct DeadLetter {
     /// The receiver's last response.
     pub reason: String,
     /// When it was rejected.
-    pub rejected_at: String,
+    pub rejected_at: Timestamp,
     /// True while it is queued for delivery.
     pub resending: bool,
 }

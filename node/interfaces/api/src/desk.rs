@@ -7,13 +7,14 @@ use super::{
     Case, CaseRequest, ComputedProfile, Customer, DeskSecureCapture, DeskTasks, Kind, NextCall,
     SecureCaptureResult,
 };
+use crate::{CallId, CustomerId, InteractionId, Timestamp};
 
 /// The state of an agent desktop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Desk {
     /// The node's clock at the time of the response; use it to compute elapsed times.
-    pub at: String,
+    pub at: Timestamp,
     /// The tenant's time zone, such as `Asia/Shanghai`.
     pub timezone: String,
     /// The agent.
@@ -25,7 +26,7 @@ pub struct Desk {
     /// As in `/v1/agents`.
     pub state: String,
     /// When this state began.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// The reason for the states `paused` and `no_phone`.
     pub reason: Option<String>,
     /// State change pending after the current call or wrap-up: `sign-out`, or `pause: lunch`.
@@ -93,7 +94,7 @@ pub struct Desk {
 #[serde(default)]
 pub struct DeskDraft {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// The case to create or update.
     pub case: Option<CaseRequest>,
     /// The follow-up call.
@@ -117,7 +118,7 @@ pub struct DeskPhone {
     /// TURN servers, for `RTCConfiguration.iceServers`.
     pub ice_servers: Vec<crate::IceServer>,
     /// When the credentials expire. Renew them before then.
-    pub ends_at: String,
+    pub ends_at: Timestamp,
     /// Lifetime of the credentials.
     pub lasts_ms: u64,
 }
@@ -143,12 +144,12 @@ pub struct DeskQueue {
 #[serde(default)]
 pub struct DeskCall {
     /// `call_…`.
-    pub id: String,
+    pub id: CallId,
     /// `offered` from a queue, `ringing`, `talking`, `held`, `consulting` (also during secure DTMF capture) or
     /// `wrap_up`.
     pub state: String,
     /// When this state began.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// `out` for outbound calls and callbacks.
     pub direction: String,
     /// Caller ID, or the transferred party; empty if withheld. For a callback, the DID originally dialled.
@@ -201,7 +202,7 @@ pub struct DeskCall {
 #[serde(default)]
 pub struct DeskLiveCall {
     /// `call_…`.
-    pub id: String,
+    pub id: CallId,
     /// `out` if the agent placed the call, or its external party was dialled.
     pub direction: String,
     /// The other party, in E.164 form if it is external; empty if withheld.
@@ -211,7 +212,7 @@ pub struct DeskLiveCall {
     /// Call data, by variable name.
     pub call_data: std::collections::BTreeMap<String, String>,
     /// When the agent was connected; `null` while it rings.
-    pub answered_at: Option<String>,
+    pub answered_at: Option<Timestamp>,
 }
 
 /// A sales lead, captured with the `lead` command.
@@ -239,7 +240,7 @@ pub struct DueLead {
     /// Id. `lead_call` calls the customer.
     pub id: String,
     /// The customer.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The name of the customer; the number if there is none.
     pub name: Option<String>,
     /// Interest level.
@@ -325,7 +326,7 @@ pub struct DeskField {
 #[serde(default)]
 pub struct DeskCandidate {
     /// Customer id; `call_customer` chooses the customer by it.
-    pub id: String,
+    pub id: CustomerId,
     /// Name.
     pub name: String,
     /// VIP tier.
@@ -337,9 +338,9 @@ pub struct DeskCandidate {
 #[serde(default)]
 pub struct DeskContact {
     /// Start time.
-    pub at: String,
+    pub at: Timestamp,
     /// The id of the timeline entry, and of its conversation on a text channel.
-    pub id: String,
+    pub id: InteractionId,
     /// Queue.
     pub queue: Option<String>,
     /// Agent who handled the call.
@@ -390,9 +391,9 @@ pub struct DeskOutcome {
 #[serde(default)]
 pub struct DeskWrapUp {
     /// The call being wrapped up, which may differ from the current call.
-    pub call: String,
+    pub call: CallId,
     /// When wrap-up ends, provided any required outcome is set.
-    pub ends_at: String,
+    pub ends_at: Timestamp,
     /// True if wrap-up continues until an outcome is selected.
     pub awaits_outcome: bool,
     /// Required customer fields. Wrap-up continues until they are set with `key_field`, or skipped.
@@ -450,9 +451,9 @@ pub struct DeskParty {
 #[serde(default)]
 pub struct DeskUnanswered {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Time of the failure.
-    pub at: String,
+    pub at: Timestamp,
     /// `busy`, `no_answer`, `declined` by the party, `no_phone` (unreachable), `unknown_number`, `refused` by a
     /// rule, or `failed`.
     pub why: String,
@@ -479,7 +480,7 @@ pub struct DeskToday {
 #[serde(default)]
 pub struct DeskMessage {
     /// When it was sent.
-    pub at: String,
+    pub at: Timestamp,
     /// The name of the supervisor's token.
     pub from: String,
     /// The message.
@@ -491,7 +492,7 @@ pub struct DeskMessage {
 #[serde(default)]
 pub struct DeskHelp {
     /// Start time.
-    pub at: String,
+    pub at: Timestamp,
     /// The agent's message; may be empty.
     pub text: String,
 }
@@ -586,7 +587,7 @@ pub struct CallScriptPath {
     /// Name of the token that selected the last answer.
     pub by: String,
     /// When the last answer was chosen.
-    pub at: String,
+    pub at: Timestamp,
 }
 
 /// The sales offer shown during a call.
@@ -611,7 +612,7 @@ pub struct CallNote {
     /// Name of the author's token.
     pub by: String,
     /// When it was created.
-    pub at: String,
+    pub at: Timestamp,
     /// The note.
     pub text: String,
 }
@@ -628,5 +629,5 @@ pub struct SelectedOutcome {
     /// Name of the token that selected it, or the agent who entered it by feature code.
     pub by: String,
     /// When it was chosen.
-    pub at: String,
+    pub at: Timestamp,
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, CustomerId, Timestamp};
+
 /// Directory entries that match a search.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -99,7 +101,7 @@ pub struct DeskMatches {
 #[serde(default)]
 pub struct DeskMatch {
     /// Customer id, for `call_customer`.
-    pub id: String,
+    pub id: CustomerId,
     /// Name.
     pub name: String,
     /// VIP tier.
@@ -123,9 +125,9 @@ pub struct DeskHistory {
 #[serde(default)]
 pub struct DeskPastCall {
     /// `call_…`.
-    pub call: String,
+    pub call: CallId,
     /// Start time.
-    pub at: String,
+    pub at: Timestamp,
     /// `in`, `out` or `missed`.
     pub kind: String,
     /// The other party's number; `null` if withheld or erased.

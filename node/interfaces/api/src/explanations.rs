@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// How and why a call ended, or its current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Sentence)]
@@ -19,7 +21,7 @@ pub struct Explanation {
     /// Log index of the assignment.
     pub index: u64,
     /// When it was committed.
-    pub at: String,
+    pub at: Timestamp,
     /// Queue.
     pub queue: String,
     /// Strategy of the queue.

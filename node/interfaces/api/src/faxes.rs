@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, InteractionId, Timestamp};
+
 /// The largest file that can be posted as a fax.
 pub const FAX_FILE_BYTES_MAX: usize = 10 << 20;
 
@@ -19,9 +21,9 @@ pub struct FaxLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Fax {
     /// The ID of its interaction.
-    pub id: String,
+    pub id: InteractionId,
     /// When it was received or submitted.
-    pub at: String,
+    pub at: Timestamp,
     /// The fax line.
     pub line: String,
     /// `in` or `out`.
@@ -41,7 +43,7 @@ pub struct Fax {
     /// The modem speed, in bit/s.
     pub bit_rate: Option<u32>,
     /// The last call.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// The API path of the PDF.
     pub pdf: String,
 }

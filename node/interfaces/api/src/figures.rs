@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{NodeId, Timestamp};
+
 /// Statistics for a queue, agent, team or tenant, all-time or for an interval. Ratios are in thousandths, and
 /// `null` if the denominator is zero.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -18,9 +20,9 @@ pub struct CallStats {
     /// Queue name, for queue statistics.
     pub queue: Option<String>,
     /// Start of the interval.
-    pub from_at: Option<String>,
+    pub from_at: Option<Timestamp>,
     /// End of the interval, exclusive.
-    pub to_at: Option<String>,
+    pub to_at: Option<Timestamp>,
     /// The sum of answered, abandoned, overflowed, callback taken, node lost and waiting. For an
     /// interval: callers who entered the queue in it.
     pub offered: u64,
@@ -211,9 +213,9 @@ pub struct Report {
     /// E-mail recipients.
     pub email: Vec<String>,
     /// End of the last period reported; `null` before the first run.
-    pub written_until_at: Option<String>,
+    pub written_until_at: Option<Timestamp>,
     /// The node that generated and stores the file.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
 }
 
 /// A figure as people read it.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// Current state of a business hours schedule.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Hours {
@@ -11,9 +13,9 @@ pub struct Hours {
     /// `open` or `closed`.
     pub state: String,
     /// Time of the next state change; `null` if unknown.
-    pub next_change_at: Option<String>,
+    pub next_change_at: Option<Timestamp>,
     /// End of the manual override; `null` if there is none.
-    pub overridden_until_at: Option<String>,
+    pub overridden_until_at: Option<Timestamp>,
     /// Time zone.
     pub timezone: String,
     /// DIDs that use this schedule.
@@ -44,7 +46,7 @@ pub struct HoursDay {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct HoursTime {
     /// Opening time.
-    pub from_at: String,
+    pub from_at: Timestamp,
     /// Closing time.
-    pub to_at: String,
+    pub to_at: Timestamp,
 }

@@ -3,11 +3,13 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CustomerId, ImportRunId, Timestamp};
+
 /// One run of an import of customers, records or contacts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ImportRun {
     /// `import_…`.
-    pub id: String,
+    pub id: ImportRunId,
     /// The id in the upload. The CLI derives it from the file's name and content.
     pub import: String,
     /// The name of the importing token or user.
@@ -15,9 +17,9 @@ pub struct ImportRun {
     /// `imported`, `undoing` or `undone`.
     pub state: String,
     /// The time of its first change.
-    pub began_at: String,
+    pub began_at: Timestamp,
     /// When its journal is due for deletion.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
     /// Rows created.
     pub created: u64,
     /// Rows overwritten.
@@ -46,7 +48,7 @@ pub struct SparedRow {
     /// The id of the customer, record or contact.
     pub id: Option<String>,
     /// The customer whom it concerns.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The number of a DNC entry.
     pub number: Option<String>,
     /// `edited`, `in_use`, `merged`, `deleted`, `history_expired`, `erased` or `confirmed`.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::Timestamp;
+
 /// A job that has not been delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Job {
@@ -25,7 +27,7 @@ pub struct Job {
     /// The last error.
     pub error: Option<String>,
     /// Its last attempt; for a message or an untried job, when it was queued.
-    pub at: String,
+    pub at: Timestamp,
 }
 
 /// Selects the jobs that match every given field.

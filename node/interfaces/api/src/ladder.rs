@@ -3,11 +3,13 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, NodeId, Timestamp};
+
 /// A SIP trace of a call across all nodes, interleaved with routing decisions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Ladder {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Steps in chronological order.
     pub steps: Vec<LadderStep>,
     /// Nodes that did not respond, whose messages are missing.
@@ -19,13 +21,13 @@ pub struct Ladder {
 #[serde(default)]
 pub struct LadderStep {
     /// Timestamp; for a SIP message, from its node's clock.
-    pub at: String,
+    pub at: Timestamp,
     /// `message`, `event`, `choice` (agent selection) or `sound` (audio loss).
     pub kind: String,
     /// The SIP start line, the event type or a description.
     pub what: String,
     /// The node that sent or received the message.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// `UDP` or `TCP`.
     pub transport: Option<String>,
     /// Address and port of the sender.

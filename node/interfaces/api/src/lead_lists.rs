@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A campaign's lead list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LeadList {
@@ -19,9 +21,9 @@ pub struct LeadList {
     /// Lists with a higher priority are dialled first.
     pub priority: i32,
     /// When its open leads are closed.
-    pub expires_at: Option<String>,
+    pub expires_at: Option<Timestamp>,
     /// When it was created.
-    pub created_at: String,
+    pub created_at: Timestamp,
     /// The headings of its files, in order.
     pub columns: Vec<String>,
     /// All its leads.

@@ -78,6 +78,7 @@ mod users;
 mod wording;
 
 use serde::{Deserialize, Serialize};
+pub use strowger_types::wire::*;
 use utoipa::ToSchema;
 
 pub use self::access::{AdminToken, AuditEntry, NewToken, REASON_HEADER, Token, TokenRequest};
@@ -229,11 +230,11 @@ pub use self::wording::reword;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cdr {
     /// `cdr_…`.
-    pub id: String,
+    pub id: CdrId,
     /// Pagination cursor; pass it as `after`.
     pub cursor: String,
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Calling number.
     pub from: String,
     /// Called number.
@@ -245,13 +246,13 @@ pub struct Cdr {
     #[serde(default)]
     pub answered_by: Option<String>,
     /// When the call arrived.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// When it entered the queue; for a transferred call, the first one.
-    pub queued_at: Option<String>,
+    pub queued_at: Option<Timestamp>,
     /// When the called party or an agent first answered.
-    pub answered_at: Option<String>,
+    pub answered_at: Option<Timestamp>,
     /// When it ended.
-    pub ended_at: String,
+    pub ended_at: Timestamp,
     /// From `queued_at` to the answer in that queue, or to the end.
     pub wait_ms: Option<u64>,
     /// Total wait in all queues, including overflow and transfers.
@@ -270,12 +271,12 @@ pub struct Cdr {
     #[serde(default)]
     pub trunk: Option<String>,
     /// Customer at the other end.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Customer name, for a single CDR and in lists of recent ones; omitted from exports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Node that owned the call.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// `answered`, `abandoned`, `busy`, `no_answer`, `rejected`, `failed`, `overflowed`,
     /// `callback_taken`, `node_lost` or `self_service`.
     pub disposition: String,
@@ -291,7 +292,7 @@ pub struct Cdr {
     pub q850: Option<u16>,
     /// Callback id, if this call was a callback attempt.
     #[serde(default)]
-    pub callback: Option<String>,
+    pub callback: Option<CallId>,
     /// Queue overflows and exits, oldest first.
     #[serde(default)]
     pub exits: Vec<Exit>,
@@ -309,7 +310,7 @@ pub struct Cdr {
     pub joined: Option<String>,
     /// Its recordings.
     #[serde(default)]
-    pub recordings: Vec<String>,
+    pub recordings: Vec<RecordingId>,
     /// True if the caller opted out of recording, or a party joined from a call that must not be recorded.
     #[serde(default)]
     pub recording_refused: bool,
@@ -372,7 +373,7 @@ pub struct ExtensionInfo {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Callback {
     /// Id of the call in which it was requested. Callback attempts refer to this id.
-    pub id: String,
+    pub id: CallId,
     /// Queue.
     pub queue: String,
     /// Number to call.
@@ -386,19 +387,19 @@ pub struct Callback {
     /// (between attempts) or `suspended`.
     pub state: String,
     /// When it was requested.
-    pub taken_at: String,
+    pub taken_at: Timestamp,
     /// Start of the customer's wait.
-    pub since: String,
+    pub since: Timestamp,
     /// Attempts started.
     pub attempts: u64,
     /// Earliest next attempt: after the retry delay, or when callback hours next open.
-    pub next_at: Option<String>,
+    pub next_at: Option<Timestamp>,
     /// The attempt in progress, or the call offered to an agent.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// The reserved or ringing agent.
     pub agent: Option<String>,
     /// The customer.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
 }
 
 /// An event in the event stream.
@@ -407,7 +408,7 @@ pub struct Event {
     /// Stream cursor; connect with `from=CURSOR` to resume after it.
     pub cursor: String,
     /// When it was committed.
-    pub at: String,
+    pub at: Timestamp,
     /// Type, such as `call.arrived`, `call.bridged`, `agent.state`, `node.down`, `command.outcome`.
     #[serde(rename = "type")]
     pub kind: String,
@@ -1009,7 +1010,7 @@ pub struct CommandOutcome {
     pub error: Option<Problem>,
     /// The call it originated.
     #[serde(default)]
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// True if the change is deferred until the agent's call or wrap-up ends; otherwise omitted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub later: bool,
@@ -1040,7 +1041,7 @@ pub struct ErrorBody {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Overview {
     /// Response timestamp.
-    pub at: String,
+    pub at: Timestamp,
     /// Active calls.
     pub calls: u64,
     /// Registered contacts.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, NodeId, Timestamp};
+
 /// Usage of an outbound call limit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Limit {
@@ -16,7 +18,7 @@ pub struct Limit {
     pub most: String,
     /// When it last rejected or disconnected a call; `null` if not recently.
     #[serde(default)]
-    pub reached_at: Option<String>,
+    pub reached_at: Option<Timestamp>,
 }
 
 /// The limits of an extension, client or trunk, with recently affected calls.
@@ -36,9 +38,9 @@ pub struct LimitReport {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LimitedCall {
     /// Timestamp.
-    pub at: String,
+    pub at: Timestamp,
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// The external number.
     pub to: String,
     /// The limit's site file key, such as `calls_per_hour`.
@@ -65,11 +67,11 @@ pub struct Ban {
     /// Failed authentications or unauthenticated requests counted.
     pub count: u64,
     /// The node that detected it or received the command.
-    pub node: String,
+    pub node: NodeId,
     /// Start time.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// Expiry time.
-    pub until_at: String,
+    pub until_at: Timestamp,
 }
 
 /// A request to ban a source temporarily.

@@ -8,6 +8,8 @@ use utoipa::ToSchema;
 use super::{CallAudioQuality, Listener, Party};
 use strowger_types::call_state::CallState;
 
+use crate::{CallId, CustomerId, LegId, NodeId, Timestamp};
+
 /// One contact of a registered phone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Registration {
@@ -18,9 +20,9 @@ pub struct Registration {
     /// `udp` or `tcp`.
     pub transport: String,
     /// Node that holds the service address the phone registered at.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// When the binding expires unless refreshed.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
 }
 
 /// An agent.
@@ -39,7 +41,7 @@ pub struct Agent {
     #[serde(default)]
     pub next_pause: Option<String>,
     /// When this state began.
-    pub since_at: String,
+    pub since_at: Timestamp,
     /// True if sign-out is pending after the current call.
     #[serde(default)]
     pub next_sign_out: bool,
@@ -64,7 +66,7 @@ pub struct Agent {
     #[serde(default)]
     pub skills: BTreeMap<String, u8>,
     /// The active call, when offered, talking or held.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
     /// The party at the other end of that call.
     #[serde(default)]
     pub with: Option<AgentParty>,
@@ -106,7 +108,7 @@ pub struct AgentParty {
     /// The customer's VIP tier.
     pub tier: Option<String>,
     /// The customer, if known.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// True once connected.
     pub talks: bool,
 }
@@ -115,7 +117,7 @@ pub struct AgentParty {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Leg {
     /// `leg_…`.
-    pub id: String,
+    pub id: LegId,
     /// SIP Call-ID of the dialog.
     pub sip_call_id: String,
     /// `in` or `out`, relative to the PBX.
@@ -134,18 +136,18 @@ pub struct Leg {
     /// `proceeding`, `ringing`, `answered`, `held` or `ended`.
     pub state: String,
     /// Start time.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// When it was answered.
-    pub answered_at: Option<String>,
+    pub answered_at: Option<Timestamp>,
     /// When it ended.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
 }
 
 /// An active call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Call {
     /// `call_…`.
-    pub id: String,
+    pub id: CallId,
     /// State of the call.
     #[schema(value_type = CallState)]
     pub state: String,
@@ -170,13 +172,13 @@ pub struct Call {
     #[serde(default)]
     pub calls_out: bool,
     /// When it arrived.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// Queue, while queued or served from one.
     pub queue: Option<String>,
     /// The agent to whom the call is offered, or who handles it, inbound or outbound.
     pub agent: Option<String>,
     /// Customer who calls or is called.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The customer's VIP tier.
     #[serde(default)]
     pub tier: Option<String>,
@@ -191,7 +193,7 @@ pub struct Call {
     /// Current or final queue wait time.
     pub wait_ms: Option<u64>,
     /// Node that owns it.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// Service address it uses.
     pub address: String,
     /// Epoch of its service address.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, CustomerId, RecordingId, Timestamp};
+
 /// A voicemail box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Mailbox {
@@ -37,7 +39,7 @@ pub struct Mailbox {
 #[schema(as = Message)]
 pub struct VoicemailMessage {
     /// Recording id, `rec_…`.
-    pub id: String,
+    pub id: RecordingId,
     /// The voicemail box.
     pub mailbox: String,
     /// Caller.
@@ -45,15 +47,15 @@ pub struct VoicemailMessage {
     /// Dialled number.
     pub to: String,
     /// The customer who called, if known.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// The call in which it was left.
-    pub call: String,
+    pub call: CallId,
     /// When recording started.
-    pub left_at: String,
+    pub left_at: Timestamp,
     /// Duration.
     pub length_ms: u64,
     /// When it was first played; `null` if new.
-    pub heard_at: Option<String>,
+    pub heard_at: Option<Timestamp>,
     /// True if its audio is lost on all nodes.
     #[serde(default)]
     pub lost: bool,

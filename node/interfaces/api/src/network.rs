@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A TURN server in the shape of WebRTC's `RTCIceServer`.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -36,5 +38,5 @@ pub struct InstalledCertificate {
     /// Serial number, in hexadecimal.
     pub serial: String,
     /// When it expires.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
 }

@@ -3,15 +3,17 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{NodeId, Timestamp};
+
 /// Progress of continuous backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ContinuousBackup {
     /// Upper bound of the age of the oldest change that is not restorable yet.
     pub lag_ms: u64,
     /// Start of the latest gapless recovery window; `null` until it has a base backup.
-    pub earliest_at: Option<String>,
+    pub earliest_at: Option<Timestamp>,
     /// End of that window.
-    pub latest_at: Option<String>,
+    pub latest_at: Option<Timestamp>,
 }
 
 /// Cluster status.
@@ -38,7 +40,7 @@ pub struct Cluster {
     pub timezone: String,
     /// Time of the latest known backup; `null` if none.
     #[serde(default)]
-    pub backup_at: Option<String>,
+    pub backup_at: Option<Timestamp>,
     /// Continuous backup as the responding node sees it; `null` if that node has none configured.
     #[serde(default)]
     pub continuous_backup: Option<ContinuousBackup>,
@@ -67,7 +69,7 @@ pub struct ServiceAddress {
     #[serde(default)]
     pub routed: bool,
     /// Holder; `null` while no node can hold it.
-    pub node: Option<String>,
+    pub node: Option<NodeId>,
     /// Incremented when the holder changes.
     pub epoch: u32,
     /// Active calls that use it.
@@ -80,7 +82,7 @@ pub struct ServiceAddress {
     pub preferred_zone: Option<String>,
     /// End of the hold-down of a pending failback; in the past while calls delay it.
     #[serde(default)]
-    pub failback_at: Option<String>,
+    pub failback_at: Option<Timestamp>,
 }
 
 /// A zone, and what its loss would cost now.
@@ -110,7 +112,7 @@ pub struct Zone {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
     /// `node_1`.
-    pub id: String,
+    pub id: NodeId,
     /// Address of its API and cluster ports.
     pub address: String,
     /// `up`, `suspect`, `down`, `draining` or `catching_up`.
@@ -120,7 +122,7 @@ pub struct Node {
     pub detail: Option<String>,
     /// When it last finished verifying its store and recordings; `null` if never, or if it is unreachable.
     #[serde(default)]
-    pub scrubbed_at: Option<String>,
+    pub scrubbed_at: Option<Timestamp>,
     /// `leader`, `voter` or `learner`.
     pub role: String,
     /// Raft term; `null` when the node is unreachable.
@@ -135,10 +137,10 @@ pub struct Node {
     pub version: Option<String>,
     /// Expiry of its automatically renewed HTTPS certificate; `null` if the node is unreachable or serves only
     /// localhost.
-    pub certificate_ends_at: Option<String>,
+    pub certificate_ends_at: Option<Timestamp>,
     /// Expiry of its certificate for SIP over TLS.
     #[serde(default)]
-    pub sip_certificate_ends_at: Option<String>,
+    pub sip_certificate_ends_at: Option<Timestamp>,
     /// Hash of its state at `applied`, hexadecimal.
     pub state_hash: Option<String>,
     /// Service addresses it holds.
@@ -191,5 +193,5 @@ pub struct Invitation {
     /// One-time join token for `strowgerd join`.
     pub token: String,
     /// Expiry time.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// Size limit of an outage notice's audio file.
 pub const OUTAGE_FILE_BYTES_MAX: usize = 11 << 20;
 
@@ -24,9 +26,9 @@ pub struct Outage {
     /// Who started or last updated it.
     pub started_by: String,
     /// When it started.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// When it expires.
-    pub ends_at: String,
+    pub ends_at: Timestamp,
     /// Calls that were played the notice.
     pub calls: u64,
     /// Callbacks requested.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A provisioned phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Phone {
@@ -21,11 +23,11 @@ pub struct Phone {
     /// `waiting` until the phone has fetched its password, then `fetched`.
     pub password: String,
     /// When it last fetched a password.
-    pub fetched_at: Option<String>,
+    pub fetched_at: Option<Timestamp>,
     /// The address that fetched it.
     pub fetched_from: Option<String>,
     /// When the phone was added.
-    pub added_at: String,
+    pub added_at: Timestamp,
     /// Name of the token that added it.
     pub added_by: String,
     /// Provisioning URL; `null` if no provisioning networks are configured.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A call volume forecast.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Forecast {
@@ -148,5 +150,5 @@ pub struct Adherence {
     /// Now: `adherent`, `absent`, `unavailable`, `unscheduled` or `off`.
     pub status: String,
     /// Since when the agent is `absent` or `unavailable`.
-    pub since_at: Option<String>,
+    pub since_at: Option<Timestamp>,
 }

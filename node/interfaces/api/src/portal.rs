@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, LegId};
+
 /// The state of the user's extension.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Portal {
@@ -34,9 +36,9 @@ pub struct Portal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PortalCall {
     /// Call id.
-    pub id: String,
+    pub id: CallId,
     /// The user's leg, for the command `call_leg`.
-    pub leg: String,
+    pub leg: LegId,
     /// `ringing`, `dialling`, `talking`, `held` or `consulting`.
     pub state: String,
     /// The other party's number; `null` if it is withheld.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::LegId;
+
 /// Audio quality of a call.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -24,7 +26,7 @@ pub struct CallAudioQuality {
 #[serde(default)]
 pub struct Quality {
     /// The leg.
-    pub leg: String,
+    pub leg: LegId,
     /// `from` the party to the PBX, or `to` the party, as its phone reports it (RTCP).
     pub way: String,
     /// The party: extension, agent or number.

@@ -3,15 +3,17 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, CustomerId, RecordingId, Timestamp};
+
 /// A recording of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Recording {
     /// `rec_…`.
-    pub id: String,
+    pub id: RecordingId,
     /// Pagination cursor; pass it as `before`.
     pub cursor: String,
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Caller.
     pub from: String,
     /// Dialled number.
@@ -22,7 +24,7 @@ pub struct Recording {
     pub agents: Vec<String>,
     /// Customer id, once the call has ended.
     #[serde(default)]
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Customer name, if the token may see it.
     #[serde(default)]
     pub name: Option<String>,
@@ -33,9 +35,9 @@ pub struct Recording {
     #[serde(default)]
     pub answers: Option<String>,
     /// Start time.
-    pub began_at: String,
+    pub began_at: Timestamp,
     /// When the call ended; `null` while in progress.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
     /// True if under legal hold.
     pub held: bool,
     /// The supervisor's score and comment.
@@ -71,7 +73,7 @@ pub struct RecordingReview {
     /// The name of the supervisor's token.
     pub by: String,
     /// When it was scored.
-    pub at: String,
+    pub at: Timestamp,
 }
 
 /// The header of an audio download that gives the length of its damaged parts, if there are any.
@@ -113,5 +115,5 @@ pub struct RecordingLink {
     /// Its path, the same on every node.
     pub path: String,
     /// Expiry time.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::CustomerReject;
+use crate::{CustomerId, Timestamp};
 
 /// A record type and its fields. The first, `customer`, describes customer fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -93,7 +94,7 @@ pub struct Record {
     /// External id, or a generated one such as `purchase_…`.
     pub id: String,
     /// Customer id.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Client.
     pub client: Option<String>,
     /// Field values, by name.
@@ -101,9 +102,9 @@ pub struct Record {
     /// Incremented on each edit, starting at 1.
     pub version: u64,
     /// When it was created.
-    pub created_at: String,
+    pub created_at: Timestamp,
     /// When it was last edited.
-    pub updated_at: String,
+    pub updated_at: Timestamp,
     /// The token or import that last edited it.
     pub by: Option<String>,
 }
@@ -218,9 +219,9 @@ pub struct PastVersion {
     /// Version number, starting at 1.
     pub version: u64,
     /// When it was written.
-    pub from_at: String,
+    pub from_at: Timestamp,
     /// When it was superseded; `null` for the current version.
-    pub until_at: Option<String>,
+    pub until_at: Option<Timestamp>,
     /// Author: a token name, an import or an external CRM.
     pub by: Option<String>,
     /// All field values, by name.

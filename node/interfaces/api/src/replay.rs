@@ -3,12 +3,14 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// Who was waiting at an instant, and what each signed-in agent was doing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Replay {
     /// The instant.
-    pub at: String,
+    pub at: Timestamp,
     /// The UTC offset of the site's time zone at that instant.
     pub utc_offset_s: i32,
     /// Waiting calls and web chats, longest wait first.

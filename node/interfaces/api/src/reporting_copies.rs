@@ -3,11 +3,13 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::NodeId;
+
 /// A node's SQLite file, or PostgreSQL as that node sees it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReportingCopy {
     /// The node.
-    pub node: String,
+    pub node: NodeId,
     /// `sqlite` or `postgres`.
     pub database: String,
     /// `current`, `backfilling`, `behind`, `failed`, `standby` (another node feeds PostgreSQL) or `unknown`.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A source of calls or messages that the cluster before the restore may already have made or sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RestoreHold {
@@ -13,5 +15,5 @@ pub struct RestoreHold {
     /// What to check before resuming.
     pub next: String,
     /// The time of the restore.
-    pub since_at: String,
+    pub since_at: Timestamp,
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{ReviewId, Timestamp};
+
 /// An evaluation form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -46,7 +48,7 @@ pub struct ScorecardCriterion {
 #[serde(default)]
 pub struct ReviewSummary {
     /// `rev_…`.
-    pub id: String,
+    pub id: ReviewId,
     /// `pending`, `scored`, `acknowledged`, `disputed`, `calibrating` or `calibrated`.
     pub state: String,
     /// The call, the conversation, or the recording of a training call.
@@ -62,7 +64,7 @@ pub struct ReviewSummary {
     /// The client.
     pub client: Option<String>,
     /// When the contact began.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// Its talk or handle time.
     pub duration_ms: u64,
     /// `manual`, `calibration`, `sampling:RULE`, `keyword:RULE` or `training:SCENARIO`.
@@ -70,9 +72,9 @@ pub struct ReviewSummary {
     /// The scorecard's name.
     pub scorecard: String,
     /// When the review was opened.
-    pub opened_at: String,
+    pub opened_at: Timestamp,
     /// When it was first scored.
-    pub scored_at: Option<String>,
+    pub scored_at: Option<Timestamp>,
     /// Who gave the score in force, or who has submitted one in a calibration.
     pub reviewers: Vec<String>,
     /// The score; `null` while pending, and for a calibration.
@@ -111,7 +113,7 @@ pub struct ReviewEvaluation {
     /// The reviewer.
     pub by: String,
     /// When it was submitted.
-    pub at: String,
+    pub at: Timestamp,
     /// Ratings by criterion; `null` is N/A.
     pub answers: BTreeMap<String, Option<u8>>,
     /// The score.
@@ -147,7 +149,7 @@ pub struct ReviewComment {
     /// The reviewer, or `keyword:RULE`.
     pub by: String,
     /// When it was added.
-    pub at: String,
+    pub at: Timestamp,
     /// Its position in the recording.
     pub at_ms: Option<u64>,
     /// The sequence number of its message.
@@ -163,7 +165,7 @@ pub struct ReviewReply {
     /// The agent or reviewer.
     pub by: String,
     /// When it was sent.
-    pub at: String,
+    pub at: Timestamp,
     /// `acknowledged` or `disputed` by the agent, or `answered` by a reviewer.
     pub kind: String,
     /// The text.

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{ErasureId, NodeId, Timestamp};
+
 /// An erasure request (GDPR) for a customer, or for a phone number without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -29,18 +31,18 @@ pub struct ErasureRequest {
 #[serde(default)]
 pub struct Erasure {
     /// Id.
-    pub id: String,
+    pub id: ErasureId,
     /// When it was requested.
-    pub asked_at: String,
+    pub asked_at: Timestamp,
     /// Name of the requesting token.
     pub by: String,
     /// `waits` (for the person's call to end), `goes_on` (in progress), `gone` (removed from the database) or
     /// `confirmed` (purged from every node's disk and from the archive).
     pub state: String,
     /// When removal from the database completed.
-    pub gone_at: Option<String>,
+    pub gone_at: Option<Timestamp>,
     /// When the last node confirmed its disk purge.
-    pub confirmed_at: Option<String>,
+    pub confirmed_at: Option<Timestamp>,
     /// CDRs anonymised. They are retained so that totals match billing.
     pub calls: u64,
     /// Recordings that were deleted.
@@ -94,11 +96,11 @@ pub struct ErasurePreview {
 #[serde(default)]
 pub struct ErasureNode {
     /// The node.
-    pub node: String,
+    pub node: NodeId,
     /// True once the data is purged from its disk.
     pub clean: bool,
     /// When it went down, if it is down.
-    pub down_since_at: Option<String>,
+    pub down_since_at: Option<Timestamp>,
 }
 
 /// A backup that still contains erased data.
@@ -106,11 +108,11 @@ pub struct ErasureNode {
 #[serde(default)]
 pub struct ErasureBackup {
     /// The node that stores it.
-    pub node: String,
+    pub node: NodeId,
     /// Its directory on that node.
     pub place: String,
     /// When it was taken.
-    pub taken_at: String,
+    pub taken_at: Timestamp,
     /// When it will be rotated out; `null` for a manual backup, which must be deleted manually.
-    pub gone_at: Option<String>,
+    pub gone_at: Option<Timestamp>,
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// How a call would be routed. No call is placed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RouteTest {
@@ -13,7 +15,7 @@ pub struct RouteTest {
     /// The dialled number, as in the site file.
     pub to: String,
     /// The time used to evaluate business hours.
-    pub at: String,
+    pub at: Timestamp,
     /// Destination: `extension:1002`, `queue:main`, `ring_group:office`, `menu:main`, `flow:order`, `parking:700`,
     /// `room:7000`, `trunks`, `emergency:112`, `code`, `closed` or `refused`.
     pub leads_to: String,

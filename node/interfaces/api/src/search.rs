@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CustomerId, Timestamp};
+
 /// The kind of a search result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -38,7 +40,7 @@ pub struct SearchHit {
     /// The id of the call, conversation, case, recording or contact.
     pub id: String,
     /// The end of a call; otherwise the start.
-    pub at: String,
+    pub at: Timestamp,
     /// Its queue.
     pub queue: Option<String>,
     /// Its agent, or the owner of a case.
@@ -46,7 +48,7 @@ pub struct SearchHit {
     /// The display name of a conversation's `agent`, for agents' tokens.
     pub agent_name: Option<String>,
     /// Its customer's id.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// A conversation's channel.
     pub channel: Option<String>,
     /// A conversation's subject.

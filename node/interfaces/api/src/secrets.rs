@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A secure DTMF capture available to an agent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -27,5 +29,5 @@ pub struct SecureCaptureResult {
     /// The agent who started it.
     pub agent: Option<String>,
     /// Time of the result, or the start time if `unfinished`; `null` while in progress.
-    pub at: Option<String>,
+    pub at: Option<Timestamp>,
 }

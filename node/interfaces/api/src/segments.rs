@@ -3,11 +3,13 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{LegId, Timestamp};
+
 /// A current party to a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Party {
     /// Its leg.
-    pub leg: String,
+    pub leg: LegId,
     /// `customer`, `extension`, `agent`, `outside` (an external number called over a trunk) or `supervisor`
     /// (listening or whispering).
     pub role: String,
@@ -41,9 +43,9 @@ pub struct Segment {
     /// The other party, the queue, or the IVR menu or flow, such as `menu:main`.
     pub with: Option<String>,
     /// Start time.
-    pub from: String,
+    pub from: Timestamp,
     /// When it ended.
-    pub to: Option<String>,
+    pub to: Option<Timestamp>,
     /// The party that hung up, declined or transferred; `null` if the PBX ended the segment or the call continued.
     pub ended_by: Option<String>,
     /// Extensions that forwarded the call here, in order.
@@ -62,7 +64,7 @@ pub struct Exit {
     /// `max_wait`, `full`, `no_agents`, `key` or `redirect`.
     pub cause: String,
     /// When the caller left it.
-    pub at: String,
+    pub at: Timestamp,
     /// How long the caller had waited there.
     pub waited_ms: u64,
 }

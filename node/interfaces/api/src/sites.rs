@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// Keys of a site's text whose value names a file. Those files are sent with the text.
 pub const SITE_FILE_KEYS: [&str; 15] = [
     "play",
@@ -169,7 +171,7 @@ pub struct SiteVersion {
     /// Incremented on each change.
     pub version: u64,
     /// When it was applied.
-    pub applied_at: String,
+    pub applied_at: Timestamp,
     /// BLAKE3 of the text.
     pub hash: String,
     /// The text; only in `site show`.

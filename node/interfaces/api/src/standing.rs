@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CustomerId, Timestamp};
+
 /// A customer's computed profile: key field status, segments, values and sales offer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -86,7 +88,7 @@ pub struct AnsweredOffer {
     /// `taken` or `declined`.
     pub result: String,
     /// When the response was recorded.
-    pub at: String,
+    pub at: Timestamp,
 }
 
 /// Customer segments and computed values, with the last segmentation run.
@@ -159,9 +161,9 @@ pub struct SegmentationRun {
     /// Customers changed.
     pub changed: u64,
     /// Start time.
-    pub began_at: String,
+    pub began_at: Timestamp,
     /// End time.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
 }
 
 /// A page of results from testing a formula.
@@ -185,7 +187,7 @@ pub struct SegmentPreview {
 #[schema(as = Picked)]
 pub struct SegmentMatch {
     /// Customer id.
-    pub id: String,
+    pub id: CustomerId,
     /// Name.
     pub name: String,
     /// Line-by-line explanation with the customer's values.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A client's monthly billing statement: call volume, service metrics and charges. Each call counts once, in the
 /// month it ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -23,16 +25,16 @@ pub struct Statement {
     /// Month in the tenant's time zone, such as `2026-11`.
     pub month: String,
     /// Start of the month.
-    pub from_at: String,
+    pub from_at: Timestamp,
     /// Start of the next month.
-    pub to_at: String,
+    pub to_at: Timestamp,
     /// False for a month-to-date statement.
     pub is_over: bool,
     /// When it was generated.
-    pub made_at: String,
+    pub made_at: Timestamp,
     /// Set if retention deleted this month's CDRs up to this end time. Values then come from the sent statement, if
     /// any.
-    pub deleted_to_at: Option<String>,
+    pub deleted_to_at: Option<Timestamp>,
     /// Currency; empty if not configured.
     pub currency: String,
     /// Volume, service, work and quality.
@@ -54,7 +56,7 @@ pub struct Statement {
     /// Description of the rounding rule.
     pub rounding: String,
     /// When the statement sent to the client was generated; `null` if none was sent.
-    pub sent_at: Option<String>,
+    pub sent_at: Option<Timestamp>,
     /// Values that have changed since it was sent.
     pub changes: Vec<StatementChange>,
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A target and its status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct KpiTarget {
@@ -42,9 +44,9 @@ pub struct TargetDay {
     /// The day in the tenant's time zone.
     pub day: String,
     /// The start of the window.
-    pub from_at: String,
+    pub from_at: Timestamp,
     /// Its end, exclusive.
-    pub to_at: String,
+    pub to_at: Timestamp,
     /// `met`, `breached`, `low_sample`, or `pending` for today.
     pub state: String,
     /// `null` for an empty sample.
@@ -71,13 +73,13 @@ pub struct Canary {
     /// The candidate's share while it is running.
     pub percent: u64,
     /// The start of this run.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// The baseline's calls in this run.
     pub baseline_calls: u64,
     /// The candidate's calls in this run.
     pub candidate_calls: u64,
     /// When it was rolled back.
-    pub rolled_back_at: Option<String>,
+    pub rolled_back_at: Option<Timestamp>,
     /// Why it was rolled back.
     pub reason: Option<String>,
     /// The results of both versions.

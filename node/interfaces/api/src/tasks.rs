@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::CustomerReject;
+use crate::{CallId, CaseId, CustomerId, RecordingId, TaskId, Timestamp};
 
 /// An outbound campaign. `due`, `later`, `dialling`, `again`, `done` and `never` add up to `all`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -34,7 +35,7 @@ pub struct Campaign {
     pub hours: String,
     /// When these hours open or close next.
     #[serde(default)]
-    pub hours_change_at: Option<String>,
+    pub hours_change_at: Option<Timestamp>,
     /// Why no agent can take a task: `nobody_at_work`, `on_pause`, `busy` or `callers_wait` (inbound calls have
     /// priority). `null` if an agent can, or if no calls are allowed now.
     #[serde(default)]
@@ -84,9 +85,9 @@ pub struct Campaign {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CampaignRound {
     /// Start time.
-    pub begun_at: String,
+    pub begun_at: Timestamp,
     /// End time; `null` while running.
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Timestamp>,
     /// Customers evaluated.
     pub customers: u64,
     /// Tasks created.
@@ -113,7 +114,7 @@ pub struct CampaignDryRun {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CampaignPerson {
     /// The customer.
-    pub customer: String,
+    pub customer: CustomerId,
     /// The name.
     pub name: String,
     /// The number that would be called.
@@ -128,24 +129,24 @@ pub struct CampaignPerson {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Task {
     /// Id, such as `task_0000000001A46`.
-    pub id: String,
+    pub id: TaskId,
     /// The campaign.
     pub campaign: String,
     /// `due`, `dialling`, `again`, `done` or `never`.
     pub state: String,
     /// The customer to be called.
-    pub customer: Option<String>,
+    pub customer: Option<CustomerId>,
     /// Customer name.
     #[serde(default)]
     pub name: Option<String>,
     /// The number to be called.
     pub number: String,
     /// Earliest time to call.
-    pub due_at: String,
+    pub due_at: Timestamp,
     /// Preferred agent, who promised the call.
     pub agent: Option<String>,
     /// Related case.
-    pub case: Option<String>,
+    pub case: Option<CaseId>,
     /// Reason for the call.
     pub why: String,
     /// Why it was deferred or closed, if not evident from its attempts.
@@ -153,11 +154,11 @@ pub struct Task {
     /// The campaign's consent basis when the task was created.
     pub consent: String,
     /// When it was created.
-    pub made_at: String,
+    pub made_at: Timestamp,
     /// The token or import that created it; `null` if a rule did.
     pub made_by: Option<String>,
     /// When it was last changed.
-    pub changed_at: String,
+    pub changed_at: Timestamp,
     /// True if the customer was reached.
     pub reached: bool,
     /// Call attempts, oldest first.
@@ -189,9 +190,9 @@ pub struct TaskPage {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TaskAttempt {
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// When the agent took the task.
-    pub at: String,
+    pub at: Timestamp,
     /// Called number.
     pub number: String,
     /// The agent.
@@ -206,7 +207,7 @@ pub struct TaskAttempt {
     pub outcome: Option<String>,
     /// Its recording, if retained. Not included in lists.
     #[serde(default)]
-    pub recording: Option<String>,
+    pub recording: Option<RecordingId>,
 }
 
 /// A request to create a task.
@@ -372,13 +373,13 @@ pub struct OptOut {
     /// The number.
     pub number: String,
     /// Start time.
-    pub at: String,
+    pub at: Timestamp,
     /// The token or import that added it; `null` if it came from a call.
     pub by: Option<String>,
     /// The reason.
     pub why: String,
     /// The call in which the customer opted out.
-    pub call: Option<String>,
+    pub call: Option<CallId>,
 }
 
 /// Numbers to add to the do-not-call (DNC) list.
@@ -437,7 +438,7 @@ pub struct DeskCampaign {
 #[serde(default)]
 pub struct DeskTask {
     /// Id.
-    pub id: String,
+    pub id: TaskId,
     /// The campaign.
     pub campaign: String,
     /// The campaign's display name.
@@ -447,9 +448,9 @@ pub struct DeskTask {
     /// Consent basis for the call.
     pub consent: String,
     /// Related case.
-    pub case: Option<String>,
+    pub case: Option<CaseId>,
     /// Requested follow-up time, if any.
-    pub again_at: Option<String>,
+    pub again_at: Option<Timestamp>,
     /// All attempts, including this one.
     pub attempts: Vec<TaskAttempt>,
     /// The offer of the task's A/B variant.

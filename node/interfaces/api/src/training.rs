@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, RecordingId, ReviewId, Timestamp};
+
 /// A request to ring a trainee.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NewTrainingCall {
@@ -16,19 +18,19 @@ pub struct NewTrainingCall {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrainingCall {
     /// `call_…`.
-    pub call: String,
+    pub call: CallId,
     /// The trainee.
     pub agent: String,
     /// The scenario.
     pub scenario: String,
     /// When it began to ring.
-    pub started_at: String,
+    pub started_at: Timestamp,
     /// From the answer to the hangup.
     pub duration_ms: u64,
     /// `null` if it was not answered.
-    pub recording: Option<String>,
+    pub recording: Option<RecordingId>,
     /// Its review.
-    pub review: Option<String>,
+    pub review: Option<ReviewId>,
     /// `null` until it is scored.
     pub score_permille: Option<u64>,
 }

@@ -3,15 +3,17 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{CallId, RecordingId, Timestamp};
+
 /// The transcript of a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Transcript {
     /// `rec_…`.
-    pub recording: String,
+    pub recording: RecordingId,
     /// The call.
-    pub call: String,
+    pub call: CallId,
     /// Start of the recording.
-    pub began_at: String,
+    pub began_at: Timestamp,
     /// The last queue of the call.
     pub queue: Option<String>,
     /// Agents who handled the call.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A call transfer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Transfer {
@@ -11,7 +13,7 @@ pub struct Transfer {
     /// Transfer destination.
     pub to: String,
     /// When it was requested.
-    pub at: String,
+    pub at: Timestamp,
     /// 200 if the destination answered; otherwise the SIP failure status.
     pub status: u16,
     /// Talk time before the transfer; 0 if the conversation continued.

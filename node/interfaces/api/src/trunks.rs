@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A trunk.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Trunk {
@@ -30,7 +32,7 @@ pub struct Trunk {
     #[serde(default)]
     pub destinations: Vec<Destination>,
     /// When the peak was reached.
-    pub peak_at: Option<String>,
+    pub peak_at: Option<Timestamp>,
     /// Channels held by calls lost in a node failure. They are released when the remote party responds.
     pub releasing: u64,
     /// Limit on calls per second; 0 for unlimited.

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::Timestamp;
+
 /// A user, without credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct User {
@@ -36,7 +38,7 @@ pub struct User {
     /// Number of active sessions.
     pub sessions: u64,
     /// Time of the last login.
-    pub last_login_at: Option<String>,
+    pub last_login_at: Option<Timestamp>,
     /// Changes with the role, scope and credentials, and is never shared with another user of this name.
     #[serde(default)]
     pub version: u64,
@@ -96,7 +98,7 @@ pub struct UserInvitation {
     /// The page on which the user chooses a password or single sign-on.
     pub link: String,
     /// Expiry time.
-    pub expires_at: String,
+    pub expires_at: Timestamp,
     /// Agent number for hot desking.
     pub agent_number: Option<String>,
     /// What a new user does not inherit from the extension's previous holder.

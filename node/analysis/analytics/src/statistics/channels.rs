@@ -223,7 +223,7 @@ impl BoardSource {
             queue: queue.to_owned(),
             channel: channel.to_owned(),
             waiting: u64::try_from(waiting.len()).unwrap_or(u64::MAX),
-            waiting_since_at: waiting.iter().copied().min().map(TimeMs::rfc3339),
+            waiting_since_at: waiting.iter().copied().min().map(Into::into),
             today: service(bounds(now, StatsInterval::Day, zone).0),
             half_hour: service(quarter_of(now).before(2 * QUARTER_MS)),
             sl_target_ms: group.rule.target_ms,

@@ -804,8 +804,8 @@ pub fn intervals(
             figures.name.clone_from(&source.group.name);
             figures.queue = (wanted.of == StatsGrouping::Queue).then(|| source.group.name.clone());
             channels::add_channel_stats(&mut figures, &source.group, &tally);
-            figures.from_at = Some(from.rfc3339());
-            figures.to_at = Some(to.rfc3339());
+            figures.from_at = Some(from.into());
+            figures.to_at = Some(to.into());
             list.push(figures);
         }
     }

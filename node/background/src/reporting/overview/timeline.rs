@@ -67,7 +67,7 @@ impl Report<'_> {
         let interval = |span: &Span| Interval {
             span: *span,
             elapsed_ms: span.1.min(self.now).since(span.0),
-            figures: by_start.remove(&Some(span.0.rfc3339())).unwrap_or_default(),
+            figures: by_start.remove(&Some(span.0.into())).unwrap_or_default(),
         };
         let intervals: Vec<Interval> = self.intervals.iter().map(interval).collect();
         let goals: BTreeSet<u64> = self

@@ -75,14 +75,14 @@ pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) ->
         client: month.client.to_string(),
         title: made.title.clone(),
         month: month.name(),
-        from_at: month.from.rfc3339(),
-        to_at: month.to.rfc3339(),
+        from_at: month.from.into(),
+        to_at: month.to.into(),
         // Numbers that were made later are those of the whole month.
         is_over: made_at.is_none_or(|at| at >= month.to),
-        made_at: made_at.map(|at| at.rfc3339()).unwrap_or_default(),
-        deleted_to_at: made.deleted_to.map(|at| at.min(month.to).rfc3339()),
+        made_at: made_at.map(Into::into).unwrap_or_default(),
+        deleted_to_at: made.deleted_to.map(|at| at.min(month.to).into()),
         rounding: label("rounding", language),
-        sent_at: sent.map(|sent| sent.made_at.rfc3339()),
+        sent_at: sent.map(|sent| sent.made_at.into()),
         ..letterhead(made)
     };
     let Some(sums) = sums else {

@@ -3,10 +3,12 @@
 
 #[macro_use]
 mod declaration;
+mod header;
 mod renamed;
 mod request;
 
 pub use self::declaration::*;
+pub use self::header::openapi_header;
 pub use self::renamed::RENAMED;
 pub use self::request::{Request, percent_decode, percent_encode};
 

@@ -127,7 +127,7 @@ impl Manager {
             }
             outcome => outcome,
         };
-        Ok(outcome?.call.ok_or("Originate failed")?)
+        Ok(outcome?.call.ok_or("Originate failed")?.into())
     }
 
     /// Hangs up those whose `Timeout` has passed.

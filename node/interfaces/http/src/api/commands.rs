@@ -95,7 +95,7 @@ pub(super) async fn execute(
             false => current_customer::execute(&reader, given, action).await?,
         };
         let mut answer = done(id);
-        answer.0.call = begun.map(|call| call.to_string());
+        answer.0.call = begun.map(Into::into);
         return Ok(answer);
     }
     reader.permit_leg(&action)?;

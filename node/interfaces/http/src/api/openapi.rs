@@ -7,32 +7,13 @@ use axum::Json;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Class, Components, Content, Flag, Operation};
-use utoipa::OpenApi;
-
-/// The header, and the schemas that no declared body refers to.
-#[derive(OpenApi)]
-#[openapi(
-    info(
-        title = "Strowger",
-        description = "The REST API of a Strowger node, version 1. The response header `Strowger-Unknown-Inputs` names \
-            unknown query parameters and body fields; send `Prefer: handling=strict` to have them refused."
-    ),
-    components(schemas(
-        strowger_api::ErrorBody,
-        strowger_api::Event,
-        ops::StatsGrouping,
-        ops::StatsInterval,
-        ops::Format
-    ))
-)]
-struct Description;
 
 pub async fn document() -> Json<Value> {
     Json(complete::complete(derive()))
 }
 
 fn derive() -> Value {
-    let mut document = json!(Description::openapi());
+    let mut document = ops::openapi_header();
     let mut components = Components::new();
     for one in ops::all().filter(|one| !one.flags.contains(&Flag::Unlisted)) {
         let (path, method) = (one.standard_path(), one.method.to_lowercase());

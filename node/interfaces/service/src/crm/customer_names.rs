@@ -36,11 +36,15 @@ enum Others {
 
 /// Names of customers as the bearer of the present request may see them.
 pub struct CustomerNames {
-    known: BTreeMap<String, Known>,
+    known: BTreeMap<api::CustomerId, Known>,
     others: Others,
 }
 
-fn read(rows: &dyn RowsRead, tenant: &TenantId, id: String) -> Option<(String, Known)> {
+fn read(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    id: api::CustomerId,
+) -> Option<(api::CustomerId, Known)> {
     let profile = read_customer(rows, tenant, &CustomerId::from(id.as_str()))?.profile;
     let known = Known {
         name: profile.name,
@@ -54,7 +58,10 @@ impl CustomerNames {
     ///
     /// # Errors
     /// If the request carries no token.
-    pub async fn read(context: &NodeContext, mut ids: Vec<String>) -> Result<Self, ApiError> {
+    pub async fn read(
+        context: &NodeContext,
+        mut ids: Vec<api::CustomerId>,
+    ) -> Result<Self, ApiError> {
         let bearer = Principal::current()?;
         let site = context.site().ok();
         let tenant = site.as_ref().map(|site| site.tenant.clone());
@@ -74,7 +81,7 @@ impl CustomerNames {
         let reading = strowger_supervisor::blocking(move || {
             let named = ids.into_iter();
             let named = named.filter_map(|id| read(&*rows, &tenant, id));
-            named.collect::<BTreeMap<String, Known>>()
+            named.collect()
         });
         let known = reading.await;
         Ok(Self { known, others })
@@ -84,7 +91,7 @@ impl CustomerNames {
     /// of the customer.
     pub fn name_and_tier(
         &self,
-        customer: Option<&String>,
+        customer: Option<&api::CustomerId>,
         (number, told): (&str, Option<String>),
     ) -> (Option<String>, Option<String>) {
         if let Some(known) = customer.and_then(|id| self.known.get(id)) {
@@ -156,14 +163,14 @@ pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Re
     if !alarms.iter().any(is_meant) {
         return Ok(());
     }
-    let mut callers: BTreeMap<String, (Option<String>, String)> = BTreeMap::new();
+    let mut callers: BTreeMap<String, (Option<api::CustomerId>, String)> = BTreeMap::new();
     {
         let state = context.state.read();
         let meant = alarms.iter().filter(|alarm| is_meant(alarm));
         for id in meant.flat_map(|alarm| &alarm.about) {
             let call = id.parse().ok().and_then(|id: CallId| state.calls.get(&id));
             if let Some(call) = call {
-                let customer = call.customer.as_ref().map(ToString::to_string);
+                let customer = call.customer.as_ref().map(api::CustomerId::from);
                 callers.insert(id.clone(), (customer, call.from.number.clone()));
             }
         }

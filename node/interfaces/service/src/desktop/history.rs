@@ -126,8 +126,8 @@ impl Viewer<'_> {
             .or_else(|| attribution.queues().next());
         let outcome = cdr.summary.outcome_for(self.agent, attribution);
         Some(DeskPastCall {
-            call: cdr.call.to_string(),
-            at: cdr.started_at.rfc3339(),
+            call: cdr.call.into(),
+            at: cdr.started_at.into(),
             kind: kind.to_owned(),
             number: number.cloned(),
             name: customer.map(|one| one.profile.name).or_else(colleague),

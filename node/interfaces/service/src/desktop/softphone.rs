@@ -188,7 +188,7 @@ pub async fn issue_credentials(
         login: login.to_string(),
         password: login.password(&context.vault),
         servers,
-        ends_at: login.expires_at().rfc3339(),
+        ends_at: login.expires_at().into(),
         lasts_ms: LASTS_MS,
     };
     // The expiry in a SIP or TURN login looks like a phone number.

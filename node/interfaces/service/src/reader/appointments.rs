@@ -139,8 +139,8 @@ impl Reader {
             .take(days)
             .flat_map(|day| self.slot_bookings(&calendar, day))
             .map(|(start, booked)| api::AppointmentSlot {
-                start_at: start.rfc3339(),
-                end_at: start.plus(calendar.spec.slot.as_ms()).rfc3339(),
+                start_at: start.into(),
+                end_at: start.plus(calendar.spec.slot.as_ms()).into(),
                 local_start: calendar.local(start),
                 booked,
                 available: calendar.spec.capacity.saturating_sub(booked),

@@ -6,7 +6,6 @@ use strowger_api as api;
 use strowger_model::conversation::{ConversationRow, Medium};
 use strowger_model::ids::AgentId;
 use strowger_model::security::access::Role;
-use strowger_model::time::TimeMs;
 use tokio::time::timeout;
 
 use super::Reader;
@@ -59,7 +58,7 @@ impl Reader {
     pub(super) fn chat_presence(&self, row: &ConversationRow) -> Option<api::ChatPresence> {
         let presence = &self.context.presence;
         is_open_chat(row).then(|| api::ChatPresence {
-            gone_at: row.gone_at.map(TimeMs::rfc3339),
+            gone_at: row.gone_at.map(Into::into),
             page: presence.page(row.id).filter(|_| !self.mask.hides_content()),
             typing: presence.is_typing(row.id, Side::Visitor),
         })

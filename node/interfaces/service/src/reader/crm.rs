@@ -163,7 +163,7 @@ impl Reader {
         let possible = view::crm::earliest_call_time(&self.state(), &site, &case);
         let render = move |reader: &Self| view::crm::case(reader.rows(), &site, &case);
         let mut case = self.blocking(render).await?;
-        case.call_possible_at = possible.map(TimeMs::rfc3339);
+        case.call_possible_at = possible.map(Into::into);
         Ok(told(self, case))
     }
 

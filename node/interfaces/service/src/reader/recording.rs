@@ -153,7 +153,7 @@ impl Reader {
         let link = PlaybackLink::new(row.id, self.author, self.now());
         Ok(api::RecordingLink {
             path: link.path(&self.context.vault),
-            expires_at: link.ends_at.rfc3339(),
+            expires_at: link.ends_at.into(),
         })
     }
 }

@@ -187,7 +187,7 @@ impl Reader {
             })
         });
         api::Replay {
-            at: at.rfc3339(),
+            at: at.into(),
             agents: agents.collect(),
             waiting,
             ..api::Replay::default()

@@ -189,7 +189,7 @@ impl Search<'_> {
                     break Some(listed);
                 }
                 hits.push(SearchHit {
-                    at: row.at.rfc3339(),
+                    at: row.at.into(),
                     ..hit
                 });
                 listed.0[source] = row.position;
@@ -296,10 +296,10 @@ impl Search<'_> {
         passes.then(|| SearchHit {
             kind,
             id,
-            at: String::new(),
+            at: Default::default(),
             queue: queues.first().map(ToString::to_string),
             agent: agents.first().map(ToString::to_string),
-            customer: customer.map(|id| id.to_string()),
+            customer: customer.as_ref().map(Into::into),
             agent_name: None,
             channel: None,
             subject: None,

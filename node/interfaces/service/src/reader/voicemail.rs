@@ -5,7 +5,6 @@ use strowger_api as api;
 use strowger_model::ids::{MailboxName, RecordingId};
 use strowger_model::security::access::Role;
 use strowger_model::site::{MailboxOwner, MailboxSpec};
-use strowger_model::time::TimeMs;
 use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailRow};
 use strowger_state::State;
 
@@ -133,15 +132,15 @@ fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
 
 fn shown(row: &VoicemailRow, lost: bool) -> api::VoicemailMessage {
     api::VoicemailMessage {
-        id: row.id.to_string(),
+        id: row.id.into(),
         mailbox: row.mailbox.to_string(),
         from: row.from.number.clone(),
         to: row.to.clone(),
-        customer: row.customer.as_ref().map(ToString::to_string),
-        call: row.call.to_string(),
-        left_at: row.left_at.rfc3339(),
+        customer: row.customer.as_ref().map(Into::into),
+        call: row.call.into(),
+        left_at: row.left_at.into(),
         length_ms: row.length_ms(),
-        heard_at: row.heard_at.map(TimeMs::rfc3339),
+        heard_at: row.heard_at.map(Into::into),
         lost,
         kept: row.is_kept,
     }

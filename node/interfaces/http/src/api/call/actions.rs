@@ -185,6 +185,7 @@ pub async fn monitor(
 
 /// Without a command id there is no `command.outcome` event.
 async fn run(reader: Reader, call: String, action: Action) -> Outcome {
+    let call = api::CallId(call);
     idempotency::prepare_response(&api::CallResult { call: call.clone() });
     let Json(outcome) = Box::pin(execute(reader, String::new(), action)).await?;
     Ok(Json(api::CallResult {

@@ -94,7 +94,7 @@ pub async fn dial(
             id,
             outcome: "done".to_owned(),
             error: None,
-            call: Some(call.to_string()),
+            call: Some(call.into()),
             later: false,
         })),
         other => Err(unexpected_reply(&other)),

@@ -83,7 +83,7 @@ pub async fn ladder(
     }
     steps.sort_by_key(|(at, _)| *at);
     Ok(Json(api::Ladder {
-        call: id,
+        call: api::CallId(id),
         steps: steps.into_iter().map(|(_, step)| step).collect(),
         silent_nodes: silent.iter().map(ToString::to_string).collect(),
     }))
@@ -137,10 +137,10 @@ pub(crate) fn message(node: NodeNumber, one: TracedMessage) -> Timed {
         false => (one.remote, one.local),
     };
     let step = LadderStep {
-        at: format!("{at:.6}"),
+        at: api::Timestamp(format!("{at:.6}")),
         kind: "message".to_owned(),
         what: one.text.lines().next().unwrap_or_default().to_owned(),
-        node: Some(NodeId(node).to_string()),
+        node: Some(NodeId(node).into()),
         transport: Some(one.protocol.as_str().to_owned()),
         from: Some(from.to_string()),
         to: Some(to.to_string()),
@@ -159,7 +159,7 @@ fn after(at: TimeMs) -> u64 {
 
 fn decided(at: TimeMs, kind: &str, what: String) -> Timed {
     let step = LadderStep {
-        at: at.rfc3339(),
+        at: at.into(),
         kind: kind.to_owned(),
         what,
         ..LadderStep::default()
@@ -211,7 +211,7 @@ fn lost_sound(known: &Known) -> Vec<Timed> {
     let silent = known.sound.quality.iter().filter_map(|one| {
         let seconds = one.silent_ms? / 1_000;
         let mut legs = known.legs.iter();
-        let leg = legs.find(|leg| leg.id.to_string() == one.leg);
+        let leg = legs.find(|leg| one.leg == leg.id.to_string());
         let at = leg.and_then(|leg| leg.ended_at).unwrap_or(known.until);
         let what = format!("no audio from {} for {seconds} s", one.party);
         Some(decided(at, "sound", what))

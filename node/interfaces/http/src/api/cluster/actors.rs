@@ -60,7 +60,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {
         .map(|(id, node, state, restarts)| api::Actor {
             kind: id.kind().to_owned(),
             id: id.name(),
-            node: node.map(|node| node.to_string()),
+            node: node.map(Into::into),
             state: state.to_owned(),
             restarts,
         });

@@ -175,14 +175,14 @@ fn certificate(role: &str, ca: &Ca) -> api::CaCertificate {
     api::CaCertificate {
         role: role.to_owned(),
         fingerprint: bootstrap::fingerprint(&ca.certificate),
-        expires_at: ca.expires_ms().map(|ms| TimeMs(ms).rfc3339()),
+        expires_at: ca.expires_ms().map(|ms| TimeMs(ms).into()),
         pem: bootstrap::pem(&ca.certificate),
     }
 }
 
 fn nodes(versions: &CaVersions, state: impl Fn(u64) -> &'static str) -> Vec<api::CaNode> {
     let nodes = versions.iter().map(|(node, version)| api::CaNode {
-        node: NodeId(*node).to_string(),
+        node: NodeId(*node).into(),
         state: version.map_or("unreachable", &state).to_owned(),
     });
     nodes.collect()

@@ -148,7 +148,7 @@ pub async fn invite(
             audit_request(&context).await?;
             Ok(Json(api::Invitation {
                 token: token.to_string(),
-                expires_at: TimeMs(token.expires_ms).rfc3339(),
+                expires_at: TimeMs(token.expires_ms).into(),
             }))
         }
         Err(MemberError::NoQuorum) => Err(ApiError::no_quorum()),

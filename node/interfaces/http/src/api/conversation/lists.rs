@@ -213,7 +213,7 @@ pub async fn problems(
             Some(api::MessageProblem {
                 interaction: one.id,
                 seq: message.id.seq,
-                at: message.at.rfc3339(),
+                at: message.at.into(),
                 account: one.account,
                 address: one.address,
                 status: message.status.as_str().to_owned(),

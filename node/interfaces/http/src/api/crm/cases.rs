@@ -216,8 +216,8 @@ pub async fn count(
         .await??;
     Ok(Json(api::CaseCounts {
         by: by.as_str().to_owned(),
-        from_at: from.rfc3339(),
-        to_at: to.rfc3339(),
+        from_at: from.into(),
+        to_at: to.into(),
         rows,
     }))
 }

@@ -75,7 +75,7 @@ fn show_mapped(site: &Site, crm: (&CrmName, &CrmSpec), test: &mut api::ScreenPop
     match map_customer(site, crm, &test.answer) {
         Ok(mapped) => {
             let profile = mapped.card.profile;
-            test.id = Some(profile.id.to_string());
+            test.id = Some(profile.id.as_str().into());
             test.name = Some(profile.name);
             test.tier = profile.tier;
             test.tags = profile.tags.into_iter().collect();

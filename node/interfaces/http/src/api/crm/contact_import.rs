@@ -91,12 +91,12 @@ fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
     api::Record {
         kind: CONTACT.to_owned(),
         id: format!("t{}-{:x}-{}", contact.at.0, contact.id.0, contact.customer),
-        customer: Some(contact.customer.to_string()),
+        customer: Some(contact.customer.as_str().into()),
         client: None,
         fields: fields.map(|(name, text)| (name.to_owned(), text)).collect(),
         version: 1,
-        created_at: contact.at.rfc3339(),
-        updated_at: contact.at.rfc3339(),
+        created_at: contact.at.into(),
+        updated_at: contact.at.into(),
         by: None,
     }
 }

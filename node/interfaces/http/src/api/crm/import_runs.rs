@@ -139,12 +139,12 @@ fn view(run: &ImportRun) -> api::ImportRun {
     };
     let undo = run.undo.unwrap_or_default();
     api::ImportRun {
-        id: run.id.to_string(),
+        id: run.id.into(),
         import: run.import.clone(),
         by: run.by.clone(),
         state: state.to_owned(),
-        began_at: run.began_at.rfc3339(),
-        expires_at: run.began_at.plus(IMPORT_UNDO_MS).rfc3339(),
+        began_at: run.began_at.into(),
+        expires_at: run.began_at.plus(IMPORT_UNDO_MS).into(),
         created: run.changed.created,
         updated: run.changed.updated,
         dnc_added: run.changed.dnc,
@@ -167,7 +167,7 @@ fn spared(key: &[u8], entry: &JournalEntry) -> Option<api::SparedRow> {
         cursor: u64::from_be_bytes(*key.last_chunk()?),
         kind: kind.to_owned(),
         id,
-        customer: entry.change.customer().map(ToString::to_string),
+        customer: entry.change.customer().map(Into::into),
         number,
         reason: entry.spared?.as_str().to_owned(),
     })

@@ -112,7 +112,7 @@ pub async fn merge(
     if wish.dry_run {
         return Ok(Json(told));
     }
-    let of = |id: &String| CustomerId::from(id.as_str());
+    let of = |id: &str| CustomerId::from(id);
     let change = CrmChange::Merge(of(&told.customer), of(&told.into));
     told.done = true;
     idempotency::prepare_response(&told);
@@ -154,7 +154,7 @@ fn preview(
     let left_out = left_out
         .map(|MergeFieldConflict { name, stays, goes }| api::MergeConflict { name, stays, goes });
     Ok(api::CustomerMerge {
-        customer: id.to_string(),
+        customer: id.as_str().into(),
         into: into.profile.id.to_string(),
         done: false,
         numbers: texts(&profile.numbers),

@@ -287,7 +287,7 @@ impl Search {
         }
         let profile = &facts.customer.profile;
         let mut picked = api::SegmentMatch {
-            id: profile.id.to_string(),
+            id: profile.id.as_str().into(),
             name: profile.name.clone(),
             why: reasons,
         };

@@ -51,9 +51,9 @@ fn shown(job: &SyncJob, now: TimeMs) -> api::CustomerSync {
         created: row.map_or(0, |row| row.created),
         updated: row.map_or(0, |row| row.updated),
         rejected: row.map_or(0, |row| row.rejected),
-        began_at: row.map(|row| row.began_at.rfc3339()),
-        ended_at: row.and_then(|row| row.ended_at).map(TimeMs::rfc3339),
-        next_at: next_at.map(TimeMs::rfc3339),
+        began_at: row.map(|row| row.began_at.into()),
+        ended_at: row.and_then(|row| row.ended_at).map(Into::into),
+        next_at: next_at.map(Into::into),
         failures: row.map_or(0, |row| row.failures),
         why: why.filter(|why| !why.is_empty()),
     }

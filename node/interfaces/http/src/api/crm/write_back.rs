@@ -49,11 +49,11 @@ fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &WriteBack) -> Option<api::Pen
     let known = customer.and_then(|id| read_customer(rows, &record.tenant, id));
     Some(api::PendingWriteBack {
         crm: crm.to_string(),
-        call: owed.call.to_string(),
-        since_at: owed.since.rfc3339(),
+        call: owed.call.into(),
+        since_at: owed.since.into(),
         number: record.external_number().to_owned(),
         agent: record.agent.as_ref().map(ToString::to_string),
-        customer: customer.map(ToString::to_string),
+        customer: customer.map(Into::into),
         name: known.map(|known| known.profile.name),
         from: record.from,
         to: record.to,

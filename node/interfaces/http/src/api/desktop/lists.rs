@@ -65,7 +65,7 @@ pub async fn customer_search(
 fn summary(customer: &Customer) -> api::DeskMatch {
     let profile = &customer.profile;
     api::DeskMatch {
-        id: profile.id.to_string(),
+        id: profile.id.as_str().into(),
         name: profile.name.clone(),
         tier: customer.tier().map(str::to_owned),
         numbers: profile.numbers.iter().map(ToString::to_string).collect(),

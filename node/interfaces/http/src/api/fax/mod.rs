@@ -233,6 +233,6 @@ fn view(reader: &Reader, conversation: api::Conversation) -> Option<api::Fax> {
         error: partial.or(message.error),
         transport: field(header::TRANSPORT),
         bit_rate: field(header::BIT_RATE).and_then(|rate| rate.parse().ok()),
-        call: field(header::CALL),
+        call: field(header::CALL).map(api::CallId),
     })
 }

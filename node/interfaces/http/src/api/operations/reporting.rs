@@ -67,7 +67,7 @@ async fn postgres_node(context: &NodeContext) -> Result<String, ApiError> {
         .into_iter()
         .filter(|copy| copy.database == "postgres");
     let best = configured.min_by_key(|copy| copy.state == "failed");
-    best.map(|copy| copy.node).ok_or_else(|| {
+    best.map(|copy| copy.node.into()).ok_or_else(|| {
         let next = "set `postgres` in [reporting] of the node file, and restart the node";
         ApiError::new(code::REFUSED, "no running node feeds PostgreSQL", next)
     })
@@ -81,7 +81,7 @@ async fn copies(context: &NodeContext) -> Vec<ReportingCopy> {
             .await;
         response.unwrap_or_else(|why| {
             vec![ReportingCopy {
-                node: node.to_string(),
+                node: node.into(),
                 database: "sqlite".to_owned(),
                 state: "unknown".to_owned(),
                 detail: Some(why),

@@ -92,7 +92,7 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Ta
     let mut shown = reader.task(&task);
     for (attempt, shown) in task.attempts.iter().zip(&mut shown.attempts) {
         let cdr = reader.row::<CdrRow>(attempt.call);
-        shown.recording = cdr.and_then(|cdr| Some(cdr.recording?.to_string()));
+        shown.recording = cdr.and_then(|cdr| Some(cdr.recording?.into()));
     }
     Ok(Json(shown))
 }

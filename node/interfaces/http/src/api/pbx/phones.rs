@@ -189,9 +189,9 @@ fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
         lamps: spec.lamps.iter().map(ToString::to_string).collect(),
         auto_answer: spec.auto_answer,
         password: if row.is_due { "waiting" } else { "fetched" }.to_owned(),
-        fetched_at: row.fetched.map(|fetch| fetch.at.rfc3339()),
+        fetched_at: row.fetched.map(|fetch| fetch.at.into()),
         fetched_from: row.fetched.map(|fetch| fetch.from.to_string()),
-        added_at: row.added_at.rfc3339(),
+        added_at: row.added_at.into(),
         added_by: row.added_by.clone(),
         url,
     }

@@ -75,7 +75,7 @@ fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {
     };
     api::AuditEntry {
         cursor: hex::encode(key),
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         by: row.by,
         token: row.token.map(|token| token.to_string()),
         what: what.to_owned(),

@@ -12,7 +12,6 @@ use strowger_model::limits::{DAY_MS, TOKEN_MS_MAX};
 use strowger_model::security::access::{
     Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec,
 };
-use strowger_model::time::TimeMs;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
@@ -82,8 +81,8 @@ pub async fn create(
                 .await;
             Ok(Json(api::NewToken {
                 token: format!("{token}.{secret}"),
-                id: token.to_string(),
-                expires_at: ends_at.map(TimeMs::rfc3339),
+                id: token.into(),
+                expires_at: ends_at.map(Into::into),
             }))
         }
         other => Err(unexpected_reply(&other)),
@@ -163,7 +162,7 @@ pub async fn list(reader: Reader) -> Json<Vec<api::Token>> {
 fn shown(row: &TokenRow) -> api::Token {
     let spec = &row.spec;
     api::Token {
-        id: row.id.to_string(),
+        id: row.id.into(),
         name: spec.name.clone(),
         role: spec.role_name().to_owned(),
         tenant: spec.tenant.to_string(),
@@ -172,11 +171,11 @@ fn shown(row: &TokenRow) -> api::Token {
         teams: spec.teams.iter().map(ToString::to_string).collect(),
         queues: spec.queues.iter().map(ToString::to_string).collect(),
         client: spec.client.as_ref().map(ToString::to_string),
-        created_at: row.created_at.rfc3339(),
+        created_at: row.created_at.into(),
         created_by: row.created_by.clone(),
         ami: row.ami,
         auto_answer: row.auto_answer,
-        expires_at: row.ends_at.map(TimeMs::rfc3339),
+        expires_at: row.ends_at.map(Into::into),
     }
 }
 

@@ -592,7 +592,7 @@ pub async fn current(
 pub(super) fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     api::SiteVersion {
         version: row.version,
-        applied_at: row.applied_at.rfc3339(),
+        applied_at: row.applied_at.into(),
         hash: blake3::hash(row.text.as_bytes()).to_hex().to_string(),
         text: with_text.then(|| row.text.clone()),
         files: match with_text {

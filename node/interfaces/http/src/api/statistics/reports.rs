@@ -141,7 +141,7 @@ fn shown(name: &ReportName, spec: &ReportSpec, progress: Option<&JobCursor>) -> 
         client: spec.client.as_ref().map(ToString::to_string),
         folder: spec.folder.clone(),
         email: spec.email.clone(),
-        written_until_at: last.map(|row| TimeMs(row.done).rfc3339()),
-        node: last.map(|row| row.node.to_string()),
+        written_until_at: last.map(|row| TimeMs(row.done).into()),
+        node: last.map(|row| row.node.into()),
     }
 }

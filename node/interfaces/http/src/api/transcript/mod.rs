@@ -118,9 +118,9 @@ fn shown<'u>(
         text: one.text.clone(),
     });
     api::Transcript {
-        recording: recording.id.to_string(),
-        call: recording.call.to_string(),
-        began_at: recording.began_at.rfc3339(),
+        recording: recording.id.into(),
+        call: recording.call.into(),
+        began_at: recording.began_at.into(),
         queue: recording.queue.as_ref().map(ToString::to_string),
         agents: recording.agents.iter().map(ToString::to_string).collect(),
         state: row.state().to_owned(),

@@ -77,7 +77,7 @@ impl Planner<'_> {
                 state: row.shown.as_str().to_owned(),
                 activity: entry.map(activity),
                 status: status.to_owned(),
-                since_at: since.map(TimeMs::rfc3339),
+                since_at: since.map(Into::into),
             });
         }
         Ok(list)

@@ -92,7 +92,7 @@ pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::
         number: number.clone(),
         name,
         tier: None,
-        customer: call.customer.as_ref().map(ToString::to_string),
+        customer: call.customer.as_ref().map(Into::into),
         talks: call.answered_at.is_some() && own.answered_at.is_some(),
     })
 }
@@ -104,7 +104,7 @@ pub fn party_at(call: &CallRow, end: CallEndpoint) -> api::AgentParty {
         number: end.number,
         name: Some(end.name).filter(|name| !name.is_empty()),
         tier: None,
-        customer: customer.map(ToString::to_string),
+        customer: customer.map(Into::into),
         talks: end.talks,
     }
 }
@@ -114,8 +114,8 @@ pub fn unanswered(agent: &AgentRow, now: TimeMs) -> Option<api::DeskUnanswered> 
     let vain = agent.workplace.unanswered.as_ref()?;
     let is_news = now.since(vain.at) <= limits::UNANSWERED_SHOWN_MS;
     is_news.then(|| api::DeskUnanswered {
-        call: vain.call.to_string(),
-        at: vain.at.rfc3339(),
+        call: vain.call.into(),
+        at: vain.at.into(),
         why: reason(vain.cause).to_owned(),
     })
 }

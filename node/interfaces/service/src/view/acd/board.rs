@@ -93,7 +93,7 @@ pub fn board(
     let unreached = unreached.filter(|row| is_seen(by, row));
     let zone = state.first_site();
     api::Board {
-        at: by.now.rfc3339(),
+        at: by.now.into(),
         timezone: zone
             .map(|row| row.site.timezone.clone())
             .unwrap_or_default(),
@@ -132,7 +132,7 @@ pub fn show_queue(
         .unwrap_or_default();
     board.queue = shown;
     // Ages on the screen count from there.
-    board.at = by.now.rfc3339();
+    board.at = by.now.into();
 }
 
 fn agents(state: &State, by: &BoardViewer<'_>, census: &Census, queues: &[TenantQueue]) -> Agents {
@@ -271,7 +271,7 @@ fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::BoardAgen
         id: agent.id.to_string(),
         name: site.and_then(|site| agent_name(site, &agent.id)),
         state: shown.as_str().to_owned(),
-        since_at: agent.since.rfc3339(),
+        since_at: agent.since.into(),
         why: why.to_owned(),
         reason: match (&agent.workplace.help, shown) {
             (Some(help), _) => Some(help.text.clone()).filter(|text| !text.is_empty()),
@@ -282,7 +282,7 @@ fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::BoardAgen
         },
         limit_ms,
         is_urgent: rank < 4,
-        call: call.map(|call| call.id.to_string()),
+        call: call.map(|call| call.id.into()),
     })
 }
 
@@ -312,7 +312,7 @@ fn queue(
         name: key.1.to_string(),
         waiting: state.waiting_count(key),
         ringing: ringing(state, key),
-        waiting_since_at: oldest(state, key).map(TimeMs::rfc3339),
+        waiting_since_at: oldest(state, key).map(Into::into),
         free: count(state.free_agents(key)),
         busy: staff.busy,
         paused: staff.paused,
@@ -325,7 +325,7 @@ fn queue(
         missing_agents: None,
         needed_next_hour: None,
         chats: count(state.conversations_waiting(key, Medium::Chat)),
-        chats_since_at: state.chats_waiting_since(key).map(TimeMs::rfc3339),
+        chats_since_at: state.chats_waiting_since(key).map(Into::into),
         breaches: Vec::new(),
     };
     let limit = spec.map(|spec| spec.thresholds).unwrap_or_default();
@@ -514,13 +514,13 @@ fn caller(state: &State, by: &BoardViewer<'_>, call: &CallRow) -> Option<api::Bo
     };
     let before = state.unreached.values().find(is_same);
     Some(api::BoardCaller {
-        call: call.id.to_string(),
+        call: call.id.into(),
         from: call.from.number.clone(),
         name: told(call),
-        customer: call.customer.as_ref().map(ToString::to_string),
+        customer: call.customer.as_ref().map(Into::into),
         tier: None,
         priority: visit.own_priority(),
-        since_at: visit.entered_at.rfc3339(),
+        since_at: visit.entered_at.into(),
         why: delay.as_str().to_owned(),
         agent: agent.map(ToString::to_string),
         agent_state,
@@ -560,19 +560,19 @@ pub(super) fn stuck(
             (now.number, now.name, now.customer)
         }
         None => {
-            let customer = call.customer.as_ref().map(ToString::to_string);
+            let customer = call.customer.as_ref().map(Into::into);
             (call.from.number.clone(), told(call), customer)
         }
     };
     Some(api::BoardCall {
-        call: call.id.to_string(),
+        call: call.id.into(),
         from,
         name,
         customer,
         agent: call.agent.as_ref().map(ToString::to_string),
         why: why.to_owned(),
         party,
-        since_at: since.map(TimeMs::rfc3339),
+        since_at: since.map(Into::into),
     })
 }
 
@@ -615,20 +615,20 @@ pub fn abandoned_callers(state: &State, by: &BoardViewer<'_>) -> Vec<api::Abando
         let live = own.map(|call| if call.is_waiting() { "waits" } else { "called" });
         let callback = state.callback_of_abandoned(row);
         let shown = api::AbandonedCaller {
-            id: row.id.to_string(),
+            id: row.id.into(),
             queue: row.queue.to_string(),
             from: row.from.number.clone(),
             name: Some(row.from.display.clone()).filter(|name| !name.is_empty()),
-            customer: row.customer.as_ref().map(ToString::to_string),
+            customer: row.customer.as_ref().map(Into::into),
             times: u64::from(row.times),
             waited_ms: row.waited_ms,
-            since_at: row.since.rfc3339(),
-            last_at: row.last_at.rfc3339(),
-            last_call: row.last_call.map(|id| id.to_string()),
+            since_at: row.since.into(),
+            last_at: row.last_at.into(),
+            last_call: row.last_call.map(Into::into),
             dial,
-            callback: callback.map(|id| id.to_string()),
+            callback: callback.map(Into::into),
             no_callback: state.callback_blocker(row).map(str::to_owned),
-            call: own.map(|call| call.id.to_string()),
+            call: own.map(|call| call.id.into()),
             live: live.map(str::to_owned),
         };
         Some((row.last_at, shown))

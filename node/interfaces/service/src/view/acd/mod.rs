@@ -59,7 +59,7 @@ pub fn overview(
             .or_default() += 1;
     }
     api::Overview {
-        at: now.rfc3339(),
+        at: now.into(),
         calls: count(calls.count()),
         registrations: if scope.is_unrestricted() {
             registrations_count(state)
@@ -158,14 +158,14 @@ pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
         name: state
             .site(&row.tenant)
             .and_then(|site| agent_name(site, &row.id)),
-        since_at: row.since.rfc3339(),
+        since_at: row.since.into(),
         calls: row.calls,
         talk_ms: row.talk_ms,
         times: times(row, now),
         at_work_ms: row.work_ms_at(now),
         team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
         skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
-        call: call.map(|call| call.id.to_string()),
+        call: call.map(|call| call.id.into()),
         with: call.and_then(|call| agent_activity::party_of(state, call, row)),
         chats: row.inbox.load(Medium::Chat) as u64,
         inbox_connected: serves_chat(state, row).then(|| state.has_inbox_for(row, Medium::Chat)),
@@ -239,7 +239,7 @@ pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
         missed: Vec::new(),
         call: row.call.to_string(),
         index: row.index,
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         queue: row.queue.to_string(),
         strategy: row.strategy.as_str().to_owned(),
         relax_step: u64::from(row.step),
@@ -293,19 +293,19 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
             _ => None,
         };
         api::Callback {
-            id: row.id.to_string(),
+            id: row.id.into(),
             queue: row.queue.to_string(),
             number: row.from.number.clone(),
             name: Some(row.from.display.clone()).filter(|name| !name.is_empty()),
             to: row.to.clone(),
             state: if closed { "closed" } else { row.state.as_str() }.to_owned(),
-            taken_at: row.taken_at.rfc3339(),
-            since: row.since.rfc3339(),
+            taken_at: row.taken_at.into(),
+            since: row.since.into(),
             attempts: u64::from(row.attempts),
-            next_at: next_at.map(TimeMs::rfc3339),
-            call: row.state.call().map(|call| call.to_string()),
+            next_at: next_at.map(Into::into),
+            call: row.state.call().map(Into::into),
             agent: row.state.agent().map(ToString::to_string),
-            customer: row.customer.as_ref().map(ToString::to_string),
+            customer: row.customer.as_ref().map(Into::into),
         }
     })
     .collect()

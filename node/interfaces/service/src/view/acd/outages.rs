@@ -21,8 +21,8 @@ pub fn outage(row: &OutageRow) -> api::Outage {
         notice: row.label.clone(),
         callback: row.callback,
         started_by: row.started_by.clone(),
-        started_at: row.started_at.rfc3339(),
-        ends_at: row.until.rfc3339(),
+        started_at: row.started_at.into(),
+        ends_at: row.until.into(),
         calls: row.calls,
         callbacks: row.callbacks,
     }

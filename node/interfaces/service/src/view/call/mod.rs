@@ -108,7 +108,7 @@ fn plain_call(
     };
     let changed = state.changed_endpoints(row);
     api::Call {
-        id: row.id.to_string(),
+        id: row.id.into(),
         state: row.state().as_str().to_owned(),
         from: from.to_owned(),
         call_data: data::call_data(&row.data.variables, &row.menus, &row.segments),
@@ -118,19 +118,19 @@ fn plain_call(
         now_from: changed.from.map(|end| agent_activity::party_at(row, end)),
         now_to: changed.to.map(|end| agent_activity::party_at(row, end)),
         calls_out: is_called_back || agent_activity::is_outbound_call(row),
-        started_at: row.started_at.rfc3339(),
+        started_at: row.started_at.into(),
         queue: row.current_queue().map(ToString::to_string),
         agent: agent_activity::handling_agent(state, row)
             .or(offered)
             .or(kept)
             .map(ToString::to_string),
-        customer: row.customer.as_ref().map(ToString::to_string),
+        customer: row.customer.as_ref().map(Into::into),
         tier: None,
         position: state.queue_position(row),
         priority: visit.map(QueueEntry::own_priority),
         relax_step: visit.map(|visit| count(visit.step)),
         wait_ms: visit.map(|visit| left.unwrap_or(now).since(visit.entered_at)),
-        node: Some(row.owner.to_string()),
+        node: Some(row.owner.into()),
         address: row.address.to_string(),
         epoch: row.epoch,
         parked_at: row.parked_slot().map(str::to_owned),
@@ -154,7 +154,7 @@ fn leg(caller: &str, row: &LegRow) -> api::Leg {
     let is_incoming = row.role == LegRole::Caller || row.target.is_none();
     let direction = if is_incoming { "in" } else { "out" };
     api::Leg {
-        id: row.id.to_string(),
+        id: row.id.into(),
         sip_call_id: row.sip_call_id.clone(),
         direction: direction.to_owned(),
         party: party(caller, &row.role),
@@ -163,9 +163,9 @@ fn leg(caller: &str, row: &LegRow) -> api::Leg {
         media: row.codec.map(|_| row.media.as_str().to_owned()),
         secure_signalling: row.is_secure_signalling(),
         state: leg_state(row).to_owned(),
-        started_at: row.started_at.rfc3339(),
-        answered_at: row.answered_at.map(TimeMs::rfc3339),
-        ended_at: row.ended_at.map(TimeMs::rfc3339),
+        started_at: row.started_at.into(),
+        answered_at: row.answered_at.map(Into::into),
+        ended_at: row.ended_at.map(Into::into),
     }
 }
 
@@ -185,7 +185,7 @@ fn exit(exit: &QueueExit) -> api::Exit {
     api::Exit {
         queue: exit.queue.to_string(),
         cause: exit.cause.as_str().to_owned(),
-        at: exit.at.rfc3339(),
+        at: exit.at.into(),
         waited_ms: exit.waited_ms,
     }
 }
@@ -195,7 +195,7 @@ fn transfer(transfer: &Transfer) -> api::Transfer {
     api::Transfer {
         by: transfer.by.clone(),
         to: transfer.to.clone(),
-        at: transfer.at.rfc3339(),
+        at: transfer.at.into(),
         status: transfer.report().status,
         talk_ms: talk.map_or(0, |talk| talk.talk_ms),
         queue: talk.and_then(|talk| Some(talk.queue.as_ref()?.to_string())),
@@ -208,17 +208,17 @@ fn transfer(transfer: &Transfer) -> api::Transfer {
 pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
     let (from, to) = row.calling_and_called();
     api::Cdr {
-        id: row.id.to_string(),
+        id: row.id.into(),
         cursor: hex::encode(key),
-        call: row.call.to_string(),
+        call: row.call.into(),
         from: from.to_owned(),
         to: to.to_owned(),
         direction: row.direction().as_str().to_owned(),
         answered_by: row.answered_by().map(|by| by.as_str().to_owned()),
-        started_at: row.started_at.rfc3339(),
-        queued_at: row.first_wait().map(|wait| wait.since.rfc3339()),
-        answered_at: row.first_answered_at().map(TimeMs::rfc3339),
-        ended_at: row.ended_at.rfc3339(),
+        started_at: row.started_at.into(),
+        queued_at: row.first_wait().map(|wait| wait.since.into()),
+        answered_at: row.first_answered_at().map(Into::into),
+        ended_at: row.ended_at.into(),
         wait_ms: row.first_wait().map(|wait| wait.ms),
         total_wait_ms: row.total_wait_ms(),
         talk_ms: row.talk_ms,
@@ -229,10 +229,10 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
             .outbound_trunk()
             .or(row.trunk.as_ref())
             .map(ToString::to_string),
-        customer: row.customer.as_ref().map(ToString::to_string),
+        customer: row.customer.as_ref().map(Into::into),
         name: None,
-        callback: row.callback.map(|call| call.to_string()),
-        node: Some(row.node.to_string()),
+        callback: row.callback.map(Into::into),
+        node: Some(row.node.into()),
         disposition: row.disposition.as_str().to_owned(),
         dial_result: row.dial_result().map(|result| result.as_str().to_owned()),
         sip_status: Some(row.cause.status),
@@ -243,7 +243,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         not_forwarded: segments::not_forwarded(row),
         segments: segments::segments(row),
         joined: row.joined.map(|call| call.to_string()),
-        recordings: row.recording.iter().map(ToString::to_string).collect(),
+        recordings: row.recording.iter().map(|&id| id.into()).collect(),
         recording_refused: row.recording_refused,
         call_data: data::call_data(&row.data, &row.menus, &row.segments),
         survey: row
@@ -275,7 +275,7 @@ fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
     let figures = figures.filter(|figure| figure.counts(one.fact));
     let figures: Vec<String> = figures.map(|figure| figure.as_str().to_owned()).collect();
     (!figures.is_empty()).then(|| api::CountedEvent {
-        at: one.at.rfc3339(),
+        at: one.at.into(),
         figures,
         queue: one.queue.as_ref().map(ToString::to_string),
         agent: one.agent.as_ref().map(ToString::to_string),
@@ -287,7 +287,7 @@ fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::CountedEvent> {
     row.counted_outcomes()
         .into_iter()
         .map(|outcome| api::CountedEvent {
-            at: row.ended_at.rfc3339(),
+            at: row.ended_at.into(),
             figures: vec![DrillDownStat::Outcomes.as_str().to_owned()],
             queue: outcome.queue.map(|queue| queue.to_string()),
             agent: Some(outcome.agent.to_string()),

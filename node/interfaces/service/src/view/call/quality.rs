@@ -74,7 +74,7 @@ fn lines(caller: &str, leg: &LegRow, quality: &LegQuality) -> Vec<api::Quality> 
         .filter(|(_, stream, silent_ms)| stream.is_known() || silent_ms.is_some());
     known
         .map(|(way, stream, silent_ms)| api::Quality {
-            leg: leg.id.to_string(),
+            leg: leg.id.into(),
             way: way.to_owned(),
             party: party(caller, &leg.role),
             silent_ms,

@@ -16,7 +16,7 @@ pub fn parties(row: &CallRow) -> Vec<api::Party> {
     let party = |leg: &LegRow| {
         let audio = row.steady_audio(leg);
         api::Party {
-            leg: leg.id.to_string(),
+            leg: leg.id.into(),
             role: role(row, leg).to_owned(),
             transcoded: is_transcoded(row, leg, &audio),
             hears: hears(audio),
@@ -73,7 +73,7 @@ pub fn hide_listeners(call: &mut api::Call, row: &CallRow) {
         leg.is_monitor() && !listener.is_some_and(|one| one.is_shown)
     };
     let hidden = row.legs.iter().filter(is_hidden);
-    let hidden: Vec<String> = hidden.map(|leg| leg.id.to_string()).collect();
+    let hidden: Vec<api::LegId> = hidden.map(|leg| leg.id.into()).collect();
     if hidden.is_empty() {
         return;
     }
@@ -82,7 +82,7 @@ pub fn hide_listeners(call: &mut api::Call, row: &CallRow) {
     let quality = &mut call.sound.quality;
     quality.retain(|one| !hidden.contains(&one.leg));
     for party in &mut call.parties {
-        party.hears.retain(|leg| !hidden.contains(leg));
+        party.hears.retain(|leg| hidden.iter().all(|id| id != leg));
     }
     let is_shown = |one: &api::Listener| {
         let mut known = row.listeners.iter();
@@ -144,8 +144,8 @@ pub fn segments(row: &CdrRow) -> Vec<api::Segment> {
             Some(queue) => Some(queue.to_string()),
             None => one.with.as_ref().map(name),
         },
-        from: one.from.rfc3339(),
-        to: one.to.map(TimeMs::rfc3339),
+        from: one.from.into(),
+        to: one.to.map(Into::into),
         ended_by: one.ended_by.as_ref().map(name),
         forwarded_by: one.forwarded_by.iter().map(ToString::to_string).collect(),
         keys: Vec::new(),
@@ -154,8 +154,8 @@ pub fn segments(row: &CdrRow) -> Vec<api::Segment> {
         kind: "menu".to_owned(),
         party: name(&one.party),
         with: Some(one.script.to_string()),
-        from: one.from.rfc3339(),
-        to: one.to.map(TimeMs::rfc3339),
+        from: one.from.into(),
+        to: one.to.map(Into::into),
         ended_by: None,
         forwarded_by: Vec::new(),
         keys: one.keys.clone(),

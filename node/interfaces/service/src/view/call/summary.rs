@@ -106,8 +106,7 @@ pub fn annotate_missed_offers(
 ) {
     let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
     for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
-        let (name, time) = (agent.to_string(), at.rfc3339());
-        // All times have the same form, so that texts compare like times.
+        let (name, time) = (agent.to_string(), api::Timestamp::from(at));
         let is_meant = |one: &&mut api::Explanation| one.at < time && one.winners.contains(&name);
         if let Some(offer) = offers.iter_mut().rfind(is_meant) {
             offer.missed.push(Miss::of(legs, agent, at).told(&[name]));

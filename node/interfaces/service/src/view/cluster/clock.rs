@@ -11,11 +11,8 @@ use crate::view::operations::alarms::Finding;
 /// Cluster time at `now`.
 pub fn clock(state: &State, now: TimeMs) -> api::ClusterClock {
     api::ClusterClock {
-        now_at: now.rfc3339(),
-        retention_at: state
-            .retention_now()
-            .plus(now.since(state.meta.now))
-            .rfc3339(),
+        now_at: now.into(),
+        retention_at: state.retention_now().plus(now.since(state.meta.now)).into(),
         unconfirmed_ms: state.meta.clock.unconfirmed_ms,
     }
 }

@@ -11,7 +11,6 @@ use strowger_cluster::{ClusterStats, Liveness, Member, Role};
 use strowger_model::cluster::address::AddressRow;
 use strowger_model::ids::NodeId;
 use strowger_model::ports::NodeNumber;
-use strowger_model::time::TimeMs;
 use strowger_platform::peer::PeerStatus;
 use strowger_state::State;
 
@@ -129,7 +128,7 @@ pub fn nodes(
             let row = state.nodes.get(&id);
             let address = row.map(|row| row.address.to_string());
             api::Node {
-                id: id.to_string(),
+                id: id.into(),
                 address: address
                     .or_else(|| member.map(|member| host(&member.address)))
                     .unwrap_or_default(),
@@ -143,9 +142,7 @@ pub fn nodes(
                 }
                 .to_owned(),
                 detail: None,
-                scrubbed_at: answer
-                    .and_then(|status| status.scrubbed_at)
-                    .map(TimeMs::rfc3339),
+                scrubbed_at: answer.and_then(|status| status.scrubbed_at).map(Into::into),
                 term: answer.map(|status| status.term),
                 applied: answer.map(|status| status.applied),
                 lag: answer.map(|status| end.saturating_sub(status.applied)),
@@ -158,10 +155,10 @@ pub fn nodes(
                 version: answer.map(|status| status.version.clone()),
                 sip_certificate_ends_at: answer
                     .and_then(|status| status.sip_certificate_ends)
-                    .map(TimeMs::rfc3339),
+                    .map(Into::into),
                 certificate_ends_at: answer
                     .and_then(|status| status.certificate_ends)
-                    .map(TimeMs::rfc3339),
+                    .map(Into::into),
                 state_hash: answer.and_then(|status| status.state_hash).map(hex::encode),
                 service_addresses: state
                     .addresses
@@ -224,7 +221,7 @@ pub fn cluster(
             .map(|row| row.site.numbering.country.clone())
             .unwrap_or_default(),
         timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),
-        backup_at: backups::newest(state).map(TimeMs::rfc3339),
+        backup_at: backups::newest(state).map(Into::into),
         key_saved: state.meta.key_saved,
         // Known to the node, not to the state.
         continuous_backup: None,
@@ -245,7 +242,7 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
         let mut refused_by: Vec<String> = barred
             .map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string())))
             .collect();
-        let mut holder = row.holder.map(|node| node.to_string());
+        let mut holder = row.holder.map(api::NodeId::from);
         if let Some(why) = reach.unserved_reason(state, row) {
             refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
         }
@@ -262,7 +259,7 @@ fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::Se
             calls: count(calls.count()),
             refused_by,
             preferred_zone: state.placement().preferred_zone(row).map(str::to_owned),
-            failback_at: failback.map(|failback| failback.due.rfc3339()),
+            failback_at: failback.map(|failback| failback.due.into()),
         }
     });
     rows.collect()

@@ -37,7 +37,7 @@ pub fn progress(state: &State, row: &AccountRow) -> Option<api::MailboxImport> {
         account: row.id.to_string(),
         state: status.to_owned(),
         paused_by: paused_by.map(str::to_owned),
-        start_at: (import.start.0 > 0).then(|| import.start.rfc3339()),
+        start_at: (import.start.0 > 0).then(|| import.start.into()),
         backlog: backlog.remaining + overflow.remaining,
         skipped: backlog.skipped,
         remaining: history.remaining,

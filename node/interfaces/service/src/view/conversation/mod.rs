@@ -27,7 +27,7 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         0
     };
     api::Conversation {
-        id: row.id.to_string(),
+        id: row.id.into(),
         channel: row.medium().as_str().to_owned(),
         account: row.account.to_string(),
         direction: row.direction.as_str().to_owned(),
@@ -45,25 +45,25 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
         owner: text(row.owner_id()),
         agent_name: None,
         owner_name: None,
-        snoozed_until: row.snoozed_until().map(TimeMs::rfc3339),
+        snoozed_until: row.snoozed_until().map(Into::into),
         reopened: row.reopened.map(|cause| cause.as_str().to_owned()),
         merged_into: text(row.merged_into),
         merges: u32::try_from(row.merged.len()).unwrap_or(u32::MAX),
         priority: row.priority,
         offer_ends_at: visit
             .and_then(|visit| visit.offers.first())
-            .map(|offer| offer.until.rfc3339()),
+            .map(|offer| offer.until.into()),
         client: text(row.client.as_ref()),
-        customer: text(row.customer.as_ref()),
+        customer: row.customer.as_ref().map(Into::into),
         tier: row.tier.clone(),
-        case: text(row.case),
+        case: row.case.map(Into::into),
         campaign: text(row.campaign.as_ref()),
         customer_left: row.customer_left,
         presence: None,
-        started_at: row.started_at.rfc3339(),
-        updated_at: row.updated_at.rfc3339(),
-        unanswered_at: row.awaiting_reply_since().map(TimeMs::rfc3339),
-        closed_at: closed.map(|(at, _)| at.rfc3339()),
+        started_at: row.started_at.into(),
+        updated_at: row.updated_at.into(),
+        unanswered_at: row.awaiting_reply_since().map(Into::into),
+        closed_at: closed.map(|(at, _)| at.into()),
         close_reason: closed.map(|(_, reason)| reason.as_str().to_owned()),
         wait_ms: row.wait_ms + visit.map_or(0, |visit| now.since(visit.entered_at)),
         handle_ms: row.handle_ms + active_ms,
@@ -86,9 +86,9 @@ pub fn message(row: &Message) -> api::ConversationMessage {
         .filter(|id| id.conversation == row.id.conversation)
         .map(|id| id.seq);
     api::ConversationMessage {
-        interaction: row.id.conversation.to_string(),
+        interaction: row.id.conversation.into(),
         seq: row.id.seq,
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         sender: row.sender.as_str().to_owned(),
         author: text(row.sender.author()),
         author_name: None,
@@ -121,7 +121,7 @@ pub fn message(row: &Message) -> api::ConversationMessage {
 /// One attachment.
 pub fn attachment(file: &Attachment) -> api::MessageAttachment {
     api::MessageAttachment {
-        id: file.id.to_string(),
+        id: file.id.into(),
         name: file.name.clone(),
         media_type: file.media_type.clone(),
         bytes: file.bytes,

@@ -23,7 +23,7 @@ pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActio
     };
     api::CaseActionRun {
         action: run.action.clone(),
-        at: run.at.rfc3339(),
+        at: run.at.into(),
         state: state.to_owned(),
         detail: Some(detail).filter(|detail| !detail.is_empty()),
         job,

@@ -29,7 +29,7 @@ const PRODUCT: &str = "product";
 /// A case with its notes.
 pub fn case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     let notes = row.notes.iter().map(|note| api::CaseNote {
-        at: note.at.rfc3339(),
+        at: note.at.into(),
         by: note.by.clone(),
         text: note.text.clone(),
     });
@@ -55,24 +55,24 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     let call_back_to = content.number.as_ref().or(main).map(ToString::to_string);
     api::Case {
         call_back_to,
-        id: row.id.to_string(),
+        id: row.id.into(),
         kind: content.kind.to_string(),
         title: site.case_title(&content.kind).to_owned(),
         subject: content.subject.clone(),
         state: content.state.as_str().to_owned(),
         owner: content.owner.as_ref().map(ToString::to_string),
-        due_at: content.due.map(TimeMs::rfc3339),
+        due_at: content.due.map(Into::into),
         overdue: row.is_overdue(),
-        call_back_at: content.call_back.map(TimeMs::rfc3339),
+        call_back_at: content.call_back.map(Into::into),
         call_possible_at: None,
         step: Some(content.step.clone()).filter(|step| !step.is_empty()),
-        step_due_at: row.step_due.map(TimeMs::rfc3339),
-        customer: customer.map(ToString::to_string),
+        step_due_at: row.step_due.map(Into::into),
+        customer: customer.map(Into::into),
         name: known.map(|known| known.profile.name),
         number: content.number.map(|number| number.to_string()),
         client: content.client.as_ref().map(ToString::to_string),
         queue: row.queue.as_ref().map(ToString::to_string),
-        calls: row.calls.iter().map(ToString::to_string).collect(),
+        calls: row.calls.iter().map(|&id| id.into()).collect(),
         appointments: row
             .appointments
             .iter()
@@ -81,9 +81,9 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
         fields: content.fields.clone(),
         notes: Vec::new(),
         actions: Vec::new(),
-        opened_at: row.opened_at.rfc3339(),
-        updated_at: row.updated_at.rfc3339(),
-        closed_at: row.closed_at.map(TimeMs::rfc3339),
+        opened_at: row.opened_at.into(),
+        updated_at: row.updated_at.into(),
+        closed_at: row.closed_at.map(Into::into),
         reopened: row.reopened.into(),
         external_id: row.external_id.clone(),
         version: row.version,
@@ -93,14 +93,14 @@ pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
 
 pub(crate) fn appointment(case: &Case, row: &Appointment) -> api::Appointment {
     api::Appointment {
-        case: case.id.to_string(),
-        customer: case.content.customer.as_ref().map(ToString::to_string),
+        case: case.id.into(),
+        customer: case.content.customer.as_ref().map(Into::into),
         station: row.station.clone(),
-        start_at: row.start.rfc3339(),
-        end_at: row.end.rfc3339(),
+        start_at: row.start.into(),
+        end_at: row.end.into(),
         local_start: row.local_start.clone(),
         state: row.state.as_str().to_owned(),
-        remind_at: row.remind_at.map(TimeMs::rfc3339),
+        remind_at: row.remind_at.map(Into::into),
         rescheduled: row.rescheduled,
     }
 }

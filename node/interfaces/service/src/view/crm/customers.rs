@@ -10,13 +10,12 @@ use strowger_model::crm::{
 };
 use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::ports::RowsRead;
-use strowger_model::time::TimeMs;
 
 /// A customer.
 pub fn customer(row: &Customer) -> api::Customer {
     let profile = &row.profile;
     api::Customer {
-        id: profile.id.to_string(),
+        id: profile.id.as_str().into(),
         name: profile.name.clone(),
         tier: profile.tier.clone(),
         tier_by_rule: row.standing.tier.clone(),
@@ -26,19 +25,19 @@ pub fn customer(row: &Customer) -> api::Customer {
         owner: profile.owner.as_ref().map(ToString::to_string),
         client: profile.client.as_ref().map(ToString::to_string),
         version: row.version,
-        created_at: row.created_at.rfc3339(),
-        updated_at: row.updated_at.rfc3339(),
-        last_contact_at: row.last_contact_at.map(TimeMs::rfc3339),
+        created_at: row.created_at.into(),
+        updated_at: row.updated_at.into(),
+        last_contact_at: row.last_contact_at.map(Into::into),
         last_agent: row.last_agent.as_ref().map(ToString::to_string),
         fetched_from: row.fetched.as_ref().map(|copy| copy.from.to_string()),
-        fetched_at: row.fetched.as_ref().map(|copy| copy.at.rfc3339()),
+        fetched_at: row.fetched.as_ref().map(|copy| copy.at.into()),
         by: row.written_by.label(),
         confirmed: row.confirmed.iter().map(confirmed).collect(),
     }
 }
 
 fn confirmed((field, last): (&String, &FieldConfirmation)) -> (String, api::ConfirmedField) {
-    let (at, by) = (last.at.rfc3339(), last.by.clone());
+    let (at, by) = (last.at.into(), last.by.clone());
     (field.clone(), api::ConfirmedField { at, by })
 }
 
@@ -48,12 +47,12 @@ pub fn record(row: &Record) -> api::Record {
     api::Record {
         kind: content.kind.to_string(),
         id: content.id.to_string(),
-        customer: content.customer.as_ref().map(ToString::to_string),
+        customer: content.customer.as_ref().map(Into::into),
         client: content.client.as_ref().map(ToString::to_string),
         fields: content.fields.clone(),
         version: row.version,
-        created_at: row.created_at.rfc3339(),
-        updated_at: row.updated_at.rfc3339(),
+        created_at: row.created_at.into(),
+        updated_at: row.updated_at.into(),
         by: row.written_by.label(),
     }
 }
@@ -66,8 +65,8 @@ pub fn history(versions: &[Version]) -> Vec<api::PastVersion> {
         let (own, before) = (&texts[place], texts.get(place + 1));
         api::PastVersion {
             version: version.number,
-            from_at: version.from.rfc3339(),
-            until_at: version.until.map(TimeMs::rfc3339),
+            from_at: version.from.into(),
+            until_at: version.until.map(Into::into),
             by: version.by.label(),
             texts: own.clone(),
             changes: before.map_or_else(Vec::new, |before| changes(before, own)),
@@ -115,12 +114,12 @@ fn changes(
 /// A contact, stored under `place` in its customer's timeline.
 pub fn interaction(place: &[u8], row: &Interaction) -> api::Interaction {
     api::Interaction {
-        id: row.id.to_string(),
+        id: row.id.into(),
         cursor: hex::encode(place),
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         channel: row.channel.as_str().to_owned(),
         direction: row.direction.as_str().to_owned(),
-        call: row.call.map(|call| call.to_string()),
+        call: row.call.map(Into::into),
         queue: row.queue.as_ref().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
         disposition: row.disposition.as_str().to_owned(),
@@ -151,9 +150,9 @@ pub fn import(row: &ImportRow) -> api::CustomerImport {
         updated: row.updated,
         unchanged: row.unchanged,
         rejected: row.rejected,
-        began_at: row.began_at.rfc3339(),
-        updated_at: row.updated_at.rfc3339(),
-        ended_at: row.ended_at.map(TimeMs::rfc3339),
+        began_at: row.began_at.into(),
+        updated_at: row.updated_at.into(),
+        ended_at: row.ended_at.map(Into::into),
         doubts: Vec::new(),
         run: row.run.map(|run| run.to_string()),
     }

@@ -60,9 +60,9 @@ fn add_distinct<T: PartialEq>(all: &mut Vec<T>, mut more: Vec<T>) {
 pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     let nodes = state.nodes.values().filter(|_| row.confirmed_at.is_none());
     let nodes = nodes.map(|node| api::ErasureNode {
-        node: node.id.to_string(),
+        node: node.id.into(),
         clean: row.index > 0 && node.host.wiped >= row.index,
-        down_since_at: (!node.up).then(|| node.since.rfc3339()),
+        down_since_at: (!node.up).then(|| node.since.into()),
     });
     let word = match (row.confirmed_at, row.gone_at) {
         (Some(_), _) => "confirmed",
@@ -72,12 +72,12 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     };
     let backups = backups(state, row).into_iter();
     api::Erasure {
-        id: row.id.to_string(),
-        asked_at: row.asked_at.rfc3339(),
+        id: row.id.into(),
+        asked_at: row.asked_at.into(),
         by: row.by.clone(),
         state: word.to_owned(),
-        gone_at: row.gone_at.map(TimeMs::rfc3339),
-        confirmed_at: row.confirmed_at.map(TimeMs::rfc3339),
+        gone_at: row.gone_at.map(Into::into),
+        confirmed_at: row.confirmed_at.map(Into::into),
         calls: row.counts.calls,
         recordings: row.counts.recordings,
         messages: row.counts.messages,
@@ -86,10 +86,10 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
         nodes: nodes.collect(),
         backups: backups
             .map(|(node, backup)| api::ErasureBackup {
-                node: node.to_string(),
+                node: node.into(),
                 place: backup.place.clone(),
-                taken_at: backup.at.rfc3339(),
-                gone_at: gone_at(backup).map(TimeMs::rfc3339),
+                taken_at: backup.at.into(),
+                gone_at: gone_at(backup).map(Into::into),
             })
             .collect(),
         elsewhere: row

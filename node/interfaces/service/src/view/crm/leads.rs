@@ -94,7 +94,7 @@ pub(crate) fn add_due_leads(
         });
         api::DueLead {
             id: content.id.to_string(),
-            customer: customer.map(ToString::to_string),
+            customer: customer.map(Into::into),
             name,
             interest: texts.remove("interest"),
             product: texts

@@ -8,7 +8,6 @@ use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow, Threshol
 use strowger_model::crm::{Customer, FieldSpec, FieldType};
 use strowger_model::ids::ClientName;
 use strowger_model::site::{SegmentSpec, Site};
-use strowger_model::time::TimeMs;
 
 /// The standing of a customer. Segments and values that have left the site are not shown.
 pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
@@ -43,7 +42,7 @@ pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
         answered: row.offered.as_ref().map(|offered| api::AnsweredOffer {
             segment: offered.segment.clone(),
             result: offered.result.as_str().to_owned(),
-            at: offered.at.rfc3339(),
+            at: offered.at.into(),
         }),
     }
 }
@@ -180,8 +179,8 @@ fn last_sorting(row: &SegmentationRow) -> api::SegmentationRun {
         state: state.to_owned(),
         looked: row.looked,
         changed: row.changed,
-        began_at: row.began_at.rfc3339(),
-        ended_at: row.ended_at.map(TimeMs::rfc3339),
+        began_at: row.began_at.into(),
+        ended_at: row.ended_at.map(Into::into),
     }
 }
 

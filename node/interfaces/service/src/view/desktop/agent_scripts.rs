@@ -53,7 +53,7 @@ pub(crate) fn script_paths(
         answers: way.answers.clone(),
         agent: way.agent.as_ref().map(ToString::to_string),
         by: way.by.clone(),
-        at: way.at.rfc3339(),
+        at: way.at.into(),
     };
     ways.map(way).collect()
 }

@@ -22,7 +22,7 @@ pub(crate) fn customer_card(
     let candidates = same.iter().filter(|_| same.len() > 1);
     let candidates: Vec<api::DeskCandidate> = candidates
         .map(|one| api::DeskCandidate {
-            id: one.profile.id.to_string(),
+            id: one.profile.id.as_str().into(),
             name: one.profile.name.clone(),
             tier: one.tier().map(str::to_owned),
         })
@@ -55,8 +55,8 @@ pub(crate) fn customer_card(
 
 fn contact(row: Interaction) -> api::DeskContact {
     api::DeskContact {
-        at: row.at.rfc3339(),
-        id: row.id.to_string(),
+        at: row.at.into(),
+        id: row.id.into(),
         queue: row.queue.map(|queue| queue.to_string()),
         agent: row.agent.map(|agent| agent.to_string()),
         outcome: row.outcome,

@@ -186,7 +186,7 @@ pub fn redact(records: &mut [api::DeskRecord]) {
 pub fn draft_of(agent: &AgentRow) -> Option<api::DeskDraft> {
     let draft = agent.workplace.draft.as_ref()?;
     Some(api::DeskDraft {
-        call: draft.call.to_string(),
+        call: draft.call.into(),
         case: draft.case.as_ref().map(wish_of),
         next: draft.next.as_ref().map(next_call),
     })

@@ -20,12 +20,12 @@ pub(super) fn list(state: &State, site: &Site, agent: &AgentRow) -> Vec<api::Des
                     .is_some_and(|leg| leg.is_outside_party() && leg.target.is_some());
             let answers = call.answered_at.zip(own.answered_at).filter(|_| !own.late);
             api::DeskLiveCall {
-                id: call.id.to_string(),
+                id: call.id.into(),
                 direction: if is_out { "out" } else { "in" }.to_owned(),
                 number: remote_number(state, site, call, own),
                 queue: queue_of(agent, call).map(ToString::to_string),
                 call_data: call_data(&call.data.variables, &call.menus, &call.segments),
-                answered_at: answers.map(|(first, second)| first.max(second).rfc3339()),
+                answered_at: answers.map(|(first, second)| first.max(second).into()),
             }
         })
         .collect()

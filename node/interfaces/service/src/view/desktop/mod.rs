@@ -234,13 +234,13 @@ fn hide_earlier_terms(
 fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> api::Desk {
     let shown = agent_activity::display_state(state, agent);
     api::Desk {
-        at: now.rfc3339(),
+        at: now.into(),
         timezone: site.timezone.clone(),
         agent: agent.id.to_string(),
         name: agent_display_name(site, agent),
         extension: agent.extension.as_ref().map(ToString::to_string),
         state: shown.as_str().to_owned(),
-        since_at: agent.since.rfc3339(),
+        since_at: agent.since.into(),
         reason: match shown {
             AgentState::Paused => state.not_ready_reason(agent),
             AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(agent))),
@@ -263,7 +263,7 @@ fn without_call(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> ap
         new_voicemail: new_voicemail(state, site, agent),
         draft: current_customer::draft_of(agent),
         help: agent.workplace.help.as_ref().map(|help| api::DeskHelp {
-            at: help.at.rfc3339(),
+            at: help.at.into(),
             text: help.text.clone(),
         }),
         ..api::Desk::default()
@@ -315,8 +315,8 @@ fn wrap_up(site: &Site, agent: &AgentRow) -> Option<api::DeskWrapUp> {
     let last = agent.workplace.last.as_ref();
     let awaits = last.filter(|last| last.is_incomplete());
     Some(api::DeskWrapUp {
-        call: last.map(|last| last.call.to_string()).unwrap_or_default(),
-        ends_at: awaits.map_or(until, |last| last.wraps_until).rfc3339(),
+        call: last.map(|last| last.call.into()).unwrap_or_default(),
+        ends_at: awaits.map_or(until, |last| last.wraps_until).into(),
         awaits_outcome: agent.awaits_outcome(),
         missing_fields: required_fields::missing(site, last),
         outcome: last.and_then(|last| last.outcome.clone()),
@@ -345,7 +345,7 @@ fn new_voicemail(state: &State, site: &Site, agent: &AgentRow) -> u64 {
 fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
     let messages = agent.workplace.messages.iter();
     let message = messages.map(|memo| api::DeskMessage {
-        at: memo.at.rfc3339(),
+        at: memo.at.into(),
         from: memo.from.clone(),
         text: memo.text.clone(),
     });
@@ -498,9 +498,9 @@ fn live_call(
         None => (caller, dialled),
     };
     api::DeskCall {
-        id: call.id.to_string(),
+        id: call.id.into(),
         state: state.to_owned(),
-        since_at: since.unwrap_or(own.started_at).rfc3339(),
+        since_at: since.unwrap_or(own.started_at).into(),
         direction: if is_out { "out" } else { "in" }.to_owned(),
         from,
         to,
@@ -557,7 +557,7 @@ fn notes(
     let others = others.map(|note| api::CallNote {
         agent: note.agent.as_ref().map(ToString::to_string),
         by: note.by.clone(),
-        at: note.at.rfc3339(),
+        at: note.at.into(),
         text: note.text.clone(),
     });
     without_writer.into_iter().chain(others).collect()
@@ -571,9 +571,9 @@ fn ended_call(last: &LastTalk) -> api::DeskCall {
         &last.name
     };
     api::DeskCall {
-        id: last.call.to_string(),
+        id: last.call.into(),
         state: "wrap_up".to_owned(),
-        since_at: last.ended_at.rfc3339(),
+        since_at: last.ended_at.into(),
         direction: "in".to_owned(),
         from: last.number.clone(),
         queue: last.queue.as_ref().map(ToString::to_string),
@@ -610,7 +610,7 @@ pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
         outcome: one.name.clone(),
         agent: one.agent.as_ref().map(ToString::to_string),
         by: one.by.clone(),
-        at: one.at.rfc3339(),
+        at: one.at.into(),
     });
     let answer = row.answer.as_ref();
     api::CallSummary {
@@ -986,7 +986,7 @@ fn fill_page(
     let value = |name: &str| match name {
         "number" => Some(other.to_owned()),
         "to" => Some(call.to.clone()),
-        "call" => Some(call.id.clone()),
+        "call" => Some(call.id.to_string()),
         "queue" => call.queue.clone(),
         "agent" => Some(desk.agent.clone()),
         "customer" => customer.map(str::to_owned),

@@ -43,8 +43,8 @@ pub(crate) fn live_call(
         Some(_) => "talking",
     };
     Some(PortalCall {
-        id: call.id.to_string(),
-        leg: leg.id.to_string(),
+        id: call.id.into(),
+        leg: leg.id.into(),
         state: phase.to_owned(),
         name: extension_name(site, number.as_deref()),
         number,
@@ -66,8 +66,8 @@ pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Opti
     };
     let number = number.filter(|number| !number.is_empty()).cloned();
     Some(DeskPastCall {
-        call: cdr.call.to_string(),
-        at: cdr.started_at.rfc3339(),
+        call: cdr.call.into(),
+        at: cdr.started_at.into(),
         kind: kind.to_owned(),
         name: extension_name(site, number.as_deref()),
         number,

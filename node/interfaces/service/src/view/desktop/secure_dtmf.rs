@@ -12,7 +12,7 @@ pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCapture
         secret: one.secret.clone(),
         outcome: one.outcome.as_str().to_owned(),
         agent: one.agent.as_ref().map(ToString::to_string),
-        at: Some(one.at.rfc3339()),
+        at: Some(one.at.into()),
     };
     summary.secrets.iter().map(one).collect()
 }

@@ -670,7 +670,7 @@ fn alarm(
         code: worst.code,
         severity: worst.severity.as_str().to_owned(),
         what,
-        since_at: began.rfc3339(),
+        since_at: began.into(),
         count: count(number),
         next: worst.next,
         acknowledged_by: worst.acknowledged_by.filter(|_| is_acknowledged),

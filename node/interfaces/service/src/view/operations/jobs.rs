@@ -41,7 +41,7 @@ pub fn job(entry: JobEntry) -> api::Job {
         campaign: entry.campaign,
         attempts: entry.status.job.attempts,
         error: Some(entry.status.error).filter(|error| !error.is_empty()),
-        at: entry.at.rfc3339(),
+        at: entry.at.into(),
     }
 }
 
@@ -54,7 +54,7 @@ pub fn dead_letter(entry: JobEntry) -> api::DeadLetter {
         event: entry.event,
         entity: entry.entity,
         reason: entry.status.error,
-        rejected_at: entry.at.rfc3339(),
+        rejected_at: entry.at.into(),
         resending: entry.status.state.is_open(),
     }
 }

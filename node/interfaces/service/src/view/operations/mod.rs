@@ -22,7 +22,7 @@ pub fn event(key: &[u8], row: EventRow) -> Option<api::Event> {
     });
     Some(api::Event {
         cursor: format!("{index}.{n}"),
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         kind: row.kind,
         entity: row.entity,
         fields: fields.collect(),

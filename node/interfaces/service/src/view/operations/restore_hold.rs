@@ -40,7 +40,7 @@ pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
         id: work.to_string(),
         pending,
         next: next.to_owned(),
-        since_at: state.meta.restore_hold.at.rfc3339(),
+        since_at: state.meta.restore_hold.at.into(),
     }
 }
 

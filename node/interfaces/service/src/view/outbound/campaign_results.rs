@@ -41,8 +41,8 @@ pub fn response(task: &Task) -> api::TaskResponse {
         converted: task.is_converted(),
         survey: response.survey.map(|status| status.as_str().to_owned()),
         answers: response.answers.clone(),
-        interaction: message.map(|message| message.id.conversation.to_string()),
-        sent_at: message.map(|message| message.at.rfc3339()),
+        interaction: message.map(|message| message.id.conversation.into()),
+        sent_at: message.map(|message| message.at.into()),
         delivery: message.map(|message| message.status.as_str().to_owned()),
     }
 }

@@ -34,8 +34,8 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
         state: state.to_owned(),
         operation: operation.map(str::to_owned),
         priority: row.priority,
-        expires_at: row.expires_at.map(TimeMs::rfc3339),
-        created_at: row.created_at.rfc3339(),
+        expires_at: row.expires_at.map(Into::into),
+        created_at: row.created_at.into(),
         columns: row.columns.clone(),
         leads: row.counts.tasks.total() + row.shared.tasks.total(),
         left: row.counts.tasks.remaining() + row.shared.tasks.remaining(),
@@ -51,7 +51,7 @@ pub fn list(row: &LeadList, now: TimeMs) -> api::LeadList {
 /// A task's lead data, with the id of its list in place of the name.
 pub(super) fn lead(row: &Lead) -> Option<api::TaskLead> {
     (*row != Lead::default()).then(|| api::TaskLead {
-        list: row.list.map(|id| id.to_string()),
+        list: row.list.map(|list| list.to_string()),
         external_id: row.external_id.clone(),
         name: row.name.clone(),
         emails: row.emails.clone(),

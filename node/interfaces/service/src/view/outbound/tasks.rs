@@ -114,16 +114,16 @@ pub fn exclude_future_tasks(
 }
 
 /// When the hours of a campaign open or close next.
-fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<String> {
+fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<api::Timestamp> {
     let hours = (site.tenant.clone(), spec.hours.clone());
     let change = state.hours.get(&hours)?.next_change(state.meta.now);
-    change.map(TimeMs::rfc3339)
+    change.map(Into::into)
 }
 
 fn round(round: &ListScan) -> api::CampaignRound {
     api::CampaignRound {
-        begun_at: round.begun_at.rfc3339(),
-        ended_at: round.ended_at.map(TimeMs::rfc3339),
+        begun_at: round.begun_at.into(),
+        ended_at: round.ended_at.map(Into::into),
         customers: round.looked_at,
         made: round.made,
     }
@@ -133,7 +133,7 @@ fn round(round: &ListScan) -> api::CampaignRound {
 pub fn candidate(found: &Candidate) -> api::CampaignPerson {
     let profile = &found.customer.profile;
     api::CampaignPerson {
-        customer: profile.id.to_string(),
+        customer: profile.id.as_str().into(),
         name: profile.name.clone(),
         number: profile.numbers.first().map(ToString::to_string),
         why: found
@@ -159,10 +159,10 @@ pub fn named_task(rows: &dyn RowsRead, tenant: &TenantId, row: &Task) -> api::Ta
 /// The same without the name.
 pub fn task(row: &Task) -> api::Task {
     api::Task {
-        id: row.id.to_string(),
+        id: row.id.into(),
         campaign: row.campaign.to_string(),
         state: row.state.as_str().to_owned(),
-        customer: row.customer.as_ref().map(ToString::to_string),
+        customer: row.customer.as_ref().map(Into::into),
         name: None,
         number: if is_address_key(row.number) {
             String::new()
@@ -171,15 +171,15 @@ pub fn task(row: &Task) -> api::Task {
         },
         data: row.data.values.clone(),
         response: super::campaign_results::response(row),
-        due_at: row.due.rfc3339(),
+        due_at: row.due.into(),
         agent: row.agent.as_ref().map(ToString::to_string),
-        case: row.case.map(|case| case.to_string()),
+        case: row.case.map(Into::into),
         why: row.why.clone(),
         note: strowger_api::reword(&row.note),
         consent: row.consent.clone(),
-        made_at: row.made_at.rfc3339(),
+        made_at: row.made_at.into(),
         made_by: row.made_by.label(),
-        changed_at: row.changed_at.rfc3339(),
+        changed_at: row.changed_at.into(),
         reached: row.is_reached,
         result: row.lead_result().to_owned(),
         lead: lead_lists::lead(&row.lead),
@@ -200,8 +200,8 @@ fn resolved_attempts(rows: &dyn RowsRead, task: &Task) -> Vec<api::TaskAttempt> 
 
 fn attempt(row: &Attempt) -> api::TaskAttempt {
     api::TaskAttempt {
-        call: row.call.to_string(),
-        at: row.at.rfc3339(),
+        call: row.call.into(),
+        at: row.at.into(),
         number: row.number.to_string(),
         agent: row.agent.to_string(),
         disposition: row.disposition.map(|how| how.as_str().to_owned()),
@@ -216,10 +216,10 @@ pub fn opt_out(row: &OptOut) -> api::OptOut {
     api::OptOut {
         client: row.client.as_ref().map(ToString::to_string),
         number: row.number.to_string(),
-        at: row.at.rfc3339(),
+        at: row.at.into(),
         by: row.by.label(),
         why: row.why.clone(),
-        call: row.call.map(|call| call.to_string()),
+        call: row.call.map(Into::into),
     }
 }
 
@@ -251,7 +251,7 @@ pub(crate) fn add_to_desk(
     };
     let spec = site.campaign(&task.campaign);
     desk.tasks.task = Some(api::DeskTask {
-        id: task.id.to_string(),
+        id: task.id.into(),
         campaign: task.campaign.to_string(),
         title: spec.map_or_else(String::new, |spec| spec.title.clone()),
         ..api::DeskTask::default()
@@ -300,9 +300,9 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
             .and_then(|name| script(site, name))
             .or(desk.script.take());
     }
-    shown.again_at = row.agreed.map(TimeMs::rfc3339);
+    shown.again_at = row.agreed.map(Into::into);
     shown.attempts = resolved_attempts(rows, &row);
-    shown.case = row.case.map(|case| case.to_string());
+    shown.case = row.case.map(Into::into);
     (shown.why, shown.consent) = (row.why, row.consent);
 }
 

@@ -9,7 +9,7 @@ pub fn blocked_caller(row: &BlockRow) -> api::BlockedCaller {
         caller: row.pattern.clone(),
         reason: row.reason.clone(),
         added_by: row.added_by.clone(),
-        added_at: row.added_at.rfc3339(),
+        added_at: row.added_at.into(),
         calls: row.calls,
     }
 }

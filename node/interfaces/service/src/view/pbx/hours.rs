@@ -21,8 +21,8 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
         Some(api::Hours {
             name: name.to_string(),
             state: word.to_owned(),
-            next_change_at: row.next_change(now).map(TimeMs::rfc3339),
-            overridden_until_at: row.active_override(now).map(|one| one.until.rfc3339()),
+            next_change_at: row.next_change(now).map(Into::into),
+            overridden_until_at: row.active_override(now).map(|one| one.until.into()),
             timezone: spec.timezone.clone(),
             numbers: follows.map(|(number, _)| number.clone()).collect(),
             night_until_toggled: spec.night.is_sticky,
@@ -36,8 +36,8 @@ pub fn hours_day(name: &str, spec: &HoursSpec, date: Date) -> api::HoursDay {
     let (spans, holiday) = spans_of(spec, date);
     let times = open_times_on(spec, date).into_iter();
     let times = times.map(|(from, to)| api::HoursTime {
-        from_at: from.rfc3339(),
-        to_at: to.rfc3339(),
+        from_at: from.into(),
+        to_at: to.into(),
     });
     api::HoursDay {
         name: name.to_owned(),

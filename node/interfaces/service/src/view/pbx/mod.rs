@@ -96,10 +96,8 @@ pub fn registrations(state: &State) -> Vec<api::Registration> {
             extension: row.extension.to_string(),
             contact: binding.contact.clone(),
             transport: binding.flow.transport.as_str().to_owned(),
-            node: state
-                .holder(binding.flow.local.ip())
-                .map(|node| node.to_string()),
-            expires_at: binding.expires_at.rfc3339(),
+            node: state.holder(binding.flow.local.ip()).map(Into::into),
+            expires_at: binding.expires_at.into(),
         })
         .collect()
 }

@@ -116,7 +116,7 @@ impl RouteDryRun {
                 (None, None) => format!("{} (external)", from.number),
             },
             to: to.clone(),
-            at: self.hours.at.rfc3339(),
+            at: self.hours.at.into(),
             leads_to: leads_to(&destination),
             rule: blocked
                 .map(|entry| format!("blocklist {}", entry.pattern))
@@ -135,7 +135,7 @@ impl RouteDryRun {
         api::RouteTest {
             from: format!("{} (unknown)", self.from.number),
             to: self.to.clone(),
-            at: self.hours.at.rfc3339(),
+            at: self.hours.at.into(),
             leads_to: "refused".to_owned(),
             refused: Some(why.to_owned()),
             ..api::RouteTest::default()

@@ -10,7 +10,6 @@ use strowger_model::quality::scorecard::Scorecard;
 use strowger_model::quality::store::{ReviewIndex, reviews_by_index};
 use strowger_model::quality::{ReviewRow, ReviewState};
 use strowger_model::site::Site;
-use strowger_model::time::TimeMs;
 use strowger_model::training::TrainingRow;
 
 use super::acd::agent_name;
@@ -47,7 +46,7 @@ pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
         .current()
         .map_or(row.evaluations.as_slice(), std::slice::from_ref);
     api::ReviewSummary {
-        id: row.id.to_string(),
+        id: row.id.into(),
         state: row.state.as_str().to_owned(),
         contact: work.contact.to_string(),
         channel: work.channel.clone(),
@@ -55,12 +54,12 @@ pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
         agent_name: agent_name(site, &work.agent),
         queue: work.queue.as_ref().map(ToString::to_string),
         client: work.client.as_ref().map(ToString::to_string),
-        started_at: work.started_at.rfc3339(),
+        started_at: work.started_at.into(),
         duration_ms: work.duration_ms,
         origins: row.origins.iter().map(ToString::to_string).collect(),
         scorecard: row.scorecard.clone(),
-        opened_at: row.opened_at.rfc3339(),
-        scored_at: row.scored_at().map(TimeMs::rfc3339),
+        opened_at: row.opened_at.into(),
+        scored_at: row.scored_at().map(Into::into),
         reviewers: reviewers.iter().map(|one| one.by.clone()).collect(),
         score_permille: grade.map(|grade| grade.permille),
         passed: grade.map(|grade| grade.passed),
@@ -76,14 +75,14 @@ pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
     let comments = comments.into_iter().map(|one| api::ReviewComment {
         id: one.id,
         by: one.by.clone(),
-        at: one.at.rfc3339(),
+        at: one.at.into(),
         at_ms: one.position.filter(|_| is_call),
         message: one.position.filter(|_| !is_call),
         text: one.text.clone(),
     });
     let replies = row.replies.iter().map(|one| api::ReviewReply {
         by: one.by.clone(),
-        at: one.at.rfc3339(),
+        at: one.at.into(),
         kind: String::from(if one.state == ReviewState::Scored {
             "answered"
         } else {
@@ -105,7 +104,7 @@ pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
 fn evaluation(one: &Evaluation) -> api::ReviewEvaluation {
     api::ReviewEvaluation {
         by: one.by.clone(),
-        at: one.at.rfc3339(),
+        at: one.at.into(),
         answers: one.answers.clone(),
         score_permille: one.grade.permille,
         passed: one.grade.passed,
@@ -169,12 +168,12 @@ pub(super) fn unread(
 pub fn training_call(rows: &dyn RowsRead, row: TrainingRow) -> api::TrainingCall {
     let (review, score_permille) = row.review(rows);
     api::TrainingCall {
-        call: row.call.to_string(),
+        call: row.call.into(),
         agent: row.training.agent.to_string(),
-        started_at: row.started_at.rfc3339(),
+        started_at: row.started_at.into(),
         duration_ms: row.duration_ms,
-        recording: row.recording.map(|id| id.to_string()),
-        review: review.map(|id| id.to_string()),
+        recording: row.recording.map(Into::into),
+        review: review.map(Into::into),
         score_permille,
         scenario: row.training.scenario,
     }

@@ -65,7 +65,7 @@ fn of_payer(
     let reached_at = |limit: Limit| {
         let hits = row.into_iter().flat_map(|row| &row.hits);
         let mut own = hits.filter(|hit| hit.limit == limit);
-        own.next_back().map(|hit| hit.at.rfc3339())
+        own.next_back().map(|hit| hit.at.into())
     };
     let shown = |limit: Limit| {
         let (used, most) = match limit {
@@ -121,8 +121,8 @@ pub fn limit_report(
     let hits = state.spending.get(&key).into_iter();
     let hits = hits.flat_map(|row| row.hits.iter().rev());
     let call = |hit: &LimitHit| api::LimitedCall {
-        at: hit.at.rfc3339(),
-        call: hit.call.to_string(),
+        at: hit.at.into(),
+        call: hit.call.into(),
         to: hit.to.clone(),
         limit: hit.limit.as_str().to_owned(),
         outcome: if hit.has_ended { "ended" } else { "refused" }.to_owned(),
@@ -217,9 +217,9 @@ pub fn bans(state: &State) -> Vec<api::Ban> {
         why: row.why.as_str().to_owned(),
         reason: Some(row.reason.clone()).filter(|reason| !reason.is_empty()),
         count: row.count,
-        node: row.node.to_string(),
-        since_at: row.since.rfc3339(),
-        until_at: row.until.rfc3339(),
+        node: row.node.into(),
+        since_at: row.since.into(),
+        until_at: row.until.into(),
     };
     state.bans.values().map(ban).collect()
 }

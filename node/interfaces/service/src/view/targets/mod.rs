@@ -81,8 +81,8 @@ pub fn day(
 ) -> api::TargetDay {
     let drivers = spec.drivers.iter();
     api::TargetDay {
-        from_at: check.from.rfc3339(),
-        to_at: check.to.rfc3339(),
+        from_at: check.from.into(),
+        to_at: check.to.into(),
         state: verdict(&spec.goal, (check.to <= now).then_some(check.measured)),
         value_permille: check.measured.permille,
         sample: check.measured.sample,
@@ -120,10 +120,10 @@ pub fn canary(state: &State, row: &CanaryRow) -> Option<api::Canary> {
         baseline: spec.baseline.to_string(),
         candidate: spec.candidate.to_string(),
         percent: spec.percent,
-        started_at: row.started_at.rfc3339(),
+        started_at: row.started_at.into(),
         baseline_calls: row.baseline.calls,
         candidate_calls: row.candidate.calls,
-        rolled_back_at: rollback.map(|one| one.at.rfc3339()),
+        rolled_back_at: rollback.map(|one| one.at.into()),
         reason: rollback.map(|one| one.reason.clone()),
         targets: spec.targets.iter().filter_map(result).collect(),
     })

@@ -3,7 +3,6 @@
 pub(crate) mod failure;
 
 use strowger_api as api;
-use strowger_model::time::TimeMs;
 use strowger_model::trunk::TrunkRow;
 use strowger_state::State;
 
@@ -43,7 +42,7 @@ pub fn trunks(state: &State) -> Vec<api::Trunk> {
                         addresses: Vec::new(),
                     })
                     .collect(),
-                peak_at: row.and_then(|row| row.peak_at).map(TimeMs::rfc3339),
+                peak_at: row.and_then(|row| row.peak_at).map(Into::into),
                 releasing: count(state.channels_releasing(&key)),
                 cps: u64::from(spec.cps),
                 cps_out: u64::from(spec.cps_out),

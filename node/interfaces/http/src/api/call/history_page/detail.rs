@@ -1,6 +1,6 @@
 //! One call of the history: its summary, timeline, notes and legs.
 
-use strowger_api::Cdr;
+use strowger_api::{Cdr, Timestamp};
 use strowger_background::reporting::format::{NONE, translator};
 use strowger_formats::document::{Cell, Document, Section, Table};
 use strowger_model::ivr::speech::Language;
@@ -11,7 +11,7 @@ use super::{heads, label, local, row};
 /// Turns the history page into that of one call, which is already masked.
 pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, language: Language) {
     let (t, zone) = (translator(language), reader.zone());
-    let time = |at: Option<&String>| {
+    let time = |at: Option<&Timestamp>| {
         Cell::new(at.map_or_else(|| NONE.to_owned(), |at| local(at, &zone, "%H:%M:%S")))
     };
     let text = |text: Option<&String>| Cell::new(text.map_or(NONE, String::as_str));
@@ -76,7 +76,7 @@ pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, languag
             )
         }));
     document.title = t("Call detail", "通话详情").to_owned();
-    (document.subtitle, document.form) = (call.call.clone(), None);
+    (document.subtitle, document.form) = (call.call.to_string(), None);
     document.footer.extend(review_link(reader, call, language));
 }
 

@@ -78,7 +78,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         agent_number: user.agent_number.clone(),
         pin: user.pin.is_some().then(|| pin.to_owned()),
         sessions,
-        last_login_at: user.last_login_at.map(TimeMs::rfc3339),
+        last_login_at: user.last_login_at.map(Into::into),
         version: user.revision,
     }
 }
@@ -346,7 +346,7 @@ fn invitation(
 ) -> api::UserInvitation {
     // A fragment is not sent, so proxies do not log it and mail scanners do not use it up.
     let link = format!("{}/invite#{secret}", origin(reader, headers));
-    let expires_at = reader.now().plus(INVITATION_MS).rfc3339();
+    let expires_at = reader.now().plus(INVITATION_MS).into();
     let agent_number = reader
         .get::<UserRow>(&user)
         .and_then(|row| row.agent_number);
