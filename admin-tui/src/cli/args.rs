@@ -10,26 +10,25 @@ use super::acd::queue::QueueVerb;
 use super::call::CallVerb;
 use super::call::cdr::CdrVerb;
 use super::cluster::actor::ActorVerb;
-use super::cluster::node::{ClusterVerb, NodeVerb};
+use super::cluster::node::NodeVerb;
 use super::crm::case::CaseVerb;
 use super::crm::customer::CustomerVerb;
 use super::crm::record::RecordVerb;
 use super::crm::segments::SegmentVerb;
+use super::derived::{AnyVerb, Invocation};
 use super::desktop::faq::FaqVerb;
 use super::ivr::flow::{FlowVerb, LookupVerb};
 use super::ivr::tts::SayArgs;
-use super::operations::alarm::AlarmVerb;
-use super::operations::dead_letter::DeadLetterVerb;
 use super::outbound::campaign::CampaignVerb;
 use super::outbound::list::LeadListVerb;
 use super::outbound::task::{OptOutVerb, TaskVerb};
-use super::pbx::extension::{ExtensionVerb, ListVerb};
+use super::pbx::extension::ExtensionVerb;
 use super::pbx::hours::HoursVerb;
 use super::pbx::phone::PhoneVerb;
 use super::pbx::route::RouteVerb;
 use super::recording::RecordingVerb;
 use super::security::certificate::CertificateVerb;
-use super::security::limit::{BanVerb, LimitVerb};
+use super::security::limit::BanVerb;
 use super::security::login::LoginArgs;
 use super::security::token::{AuditArgs, TokenVerb};
 use super::security::user::UserVerb;
@@ -78,7 +77,7 @@ pub struct Args {
     pub json: bool,
     /// The command.
     #[command(subcommand)]
-    pub verb: Verb,
+    pub verb: AnyVerb,
 }
 
 /// The families of commands.
@@ -89,11 +88,7 @@ pub enum Verb {
     /// End the session and delete the saved credentials
     Logout,
     /// Cluster status
-    Cluster {
-        /// The subcommand.
-        #[command(subcommand)]
-        verb: ClusterVerb,
-    },
+    Cluster,
     /// Cluster time: show it, or confirm the date after a jump
     Clock {
         /// The subcommand.
@@ -137,11 +132,7 @@ pub enum Verb {
         verb: PhoneVerb,
     },
     /// SIP registrations
-    Registration {
-        /// The subcommand.
-        #[command(subcommand)]
-        verb: ListVerb,
-    },
+    Registration,
     /// Agents; without a subcommand, open the agent terminal for the token's agent
     Agent {
         /// The subcommand.
@@ -179,11 +170,7 @@ pub enum Verb {
         verb: TrunkVerb,
     },
     /// Outbound call limits (toll fraud protection)
-    Limit {
-        /// The subcommand.
-        #[command(subcommand)]
-        verb: LimitVerb,
-    },
+    Limit,
     /// IP addresses banned for failed authentication or account scanning
     Ban {
         /// The subcommand.
@@ -306,11 +293,7 @@ pub enum Verb {
         client: Option<String>,
     },
     /// Active alarms
-    Alarm {
-        /// The subcommand.
-        #[command(subcommand)]
-        verb: AlarmVerb,
-    },
+    Alarm,
     /// Call, agent, queue and trunk actors, and the nodes they run on
     Actor {
         /// The subcommand.
@@ -385,11 +368,7 @@ pub enum Verb {
         verb: super::operations::job::JobVerb,
     },
     /// Failed jobs, by receiver
-    DeadLetter {
-        /// The subcommand.
-        #[command(subcommand)]
-        verb: DeadLetterVerb,
-    },
+    DeadLetter,
     /// Quality reviews, calibration and scores
     #[command(alias = "reviews", alias = "quality")]
     Review {
@@ -480,4 +459,7 @@ pub enum Verb {
     },
     /// Open the real-time supervisor console
     Console(ConsoleArgs),
+    /// A verb of any family that is derived from its API operation.
+    #[command(skip)]
+    Derived(Invocation),
 }

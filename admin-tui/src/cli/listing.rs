@@ -176,7 +176,7 @@ pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure>
         order.sort.get_or_insert_with(|| "id".to_owned());
     }
     let request = ops::agent_list().params(&[("queue", asked.queue.clone())]);
-    list(session, (request, &shape::AGENT), &order, is_meant)
+    list(session, (request.target(), &shape::AGENT), &order, is_meant)
 }
 
 /// Lists live calls.
@@ -198,7 +198,7 @@ pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
     ];
     list(
         session,
-        (ops::call_list().params(&query), &shape::CALL),
+        (ops::call_list().params(&query).target(), &shape::CALL),
         &asked.order,
         is_meant,
     )
@@ -207,7 +207,16 @@ pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
 /// Lists what is at a path.
 pub fn list_generic<T>(
     session: &Session,
-    list_at: (Request<Vec<T>>, &Shape),
+    (request, shape): (Request<Vec<T>>, &Shape),
+    asked: &GenericListArgs,
+) -> Result<Exit, Failure> {
+    list_filtered(session, (request.target(), shape), asked)
+}
+
+/// As [`list_generic`], for a request path.
+pub fn list_filtered(
+    session: &Session,
+    list_at: (&str, &Shape),
     asked: &GenericListArgs,
 ) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
@@ -305,14 +314,13 @@ fn same(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && (one.ends_with(&other) || other.ends_with(&one))
 }
 
-pub(crate) fn list<T>(
+pub(crate) fn list(
     session: &Session,
-    (request, shape): (Request<Vec<T>>, &Shape),
+    (path, shape): (&str, &Shape),
     order: &ListDisplayArgs,
     is_meant: impl Fn(&Value) -> bool,
 ) -> Result<Exit, Failure> {
     order.check(shape)?;
-    let path = request.target();
     print_or_watch(order, || {
         let mut items: Vec<Value> = session.client.get(path)?;
         items.retain(&is_meant);

@@ -8,6 +8,7 @@ mod completions;
 mod confirm;
 mod conversation;
 mod crm;
+mod derived;
 mod desktop;
 #[cfg(test)]
 mod documents;
@@ -48,7 +49,6 @@ use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Command};
 
 use self::args::{Args, Verb};
-use self::cluster::node::ClusterVerb;
 use self::crm::customer::CustomerVerb;
 use self::crm::record::RecordVerb;
 use self::outbound::campaign::CampaignVerb;
@@ -112,7 +112,7 @@ fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, 
         args.api = files::default_nodes();
     }
     let (api, output) = (args.api, args.output);
-    let timeout = patience(&args.verb);
+    let timeout = patience(&args.verb.0);
     let given = CredentialFiles {
         token: args.token_file,
         ca: args.ca_file,
@@ -125,7 +125,7 @@ fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, 
         args.verb = parse(&line).map_err(|error| misused(&error))?.0.verb;
     }
     let client = OnceCell::new();
-    let done = carry_out(args.verb, (output, &given), || {
+    let done = carry_out(args.verb.0, (output, &given), || {
         let mut session = session(&api, &given, (output, timeout))?;
         session.client = session.client.with_reason(grammar::reason::value(matches));
         let _ = client.set(session.client.clone());
@@ -166,7 +166,6 @@ fn carry_out(
         Verb::Say(wanted) => ivr::tts::run(&session()?, wanted),
         Verb::Mailbox { verb } => voicemail::run(&session()?, verb),
         Verb::Hours { verb } => pbx::hours::run(&session()?, verb),
-        Verb::Limit { verb } => security::limit::run(&session()?, verb),
         Verb::Ban { verb } => security::limit::ban(&session()?, verb),
         Verb::Customer { verb } => crm::customer::run(&session()?, verb),
         Verb::Segment { verb } => crm::segments::run(&session()?, verb),
@@ -185,20 +184,15 @@ fn carry_out(
         Verb::Phone { verb } => pbx::phone::run(&session()?, verb),
         Verb::Token { verb } => security::token::run(&session()?, verb),
         Verb::Audit(asked) => security::token::audit(&session()?, &asked),
-        Verb::Cluster {
-            verb: ClusterVerb::Show,
-        } => cluster::node::cluster(&session()?),
         Verb::Reporting { verb } => operations::reporting::run(&session()?, verb),
         Verb::Ca { verb } => cluster::ca::run(&session()?, verb),
         Verb::Clock { verb } => cluster::clock::run(&session()?, verb),
-        Verb::Registration { verb } => pbx::extension::registrations(&session()?, &verb),
         Verb::Queue { verb } => acd::queue::queue(&session()?, verb),
         Verb::Callback { verb } => acd::callback::callback(&session()?, verb),
         Verb::Trunk { verb } => trunk::trunk(&session()?, verb),
         Verb::Route { verb } => pbx::route::route(&session()?, verb),
         Verb::Flow { verb } => ivr::flow::flow(&session()?, verb),
         Verb::LookUp { verb } => ivr::flow::run_lookup(&session()?, &verb),
-        Verb::Alarm { verb } => operations::alarm::run(&session()?, &verb),
         Verb::Actor { verb } => cluster::actor::run(&session()?, verb),
         Verb::Blocklist { verb } => pbx::blocklist::run(&session()?, verb),
         Verb::Fax { verb } => fax::run(&session()?, verb),
@@ -213,7 +207,6 @@ fn carry_out(
         Verb::Import { verb } => crm::import_runs::run(&session()?, verb),
         Verb::Restore { verb } => operations::restore_hold::run(&session()?, verb),
         Verb::Job { verb } => operations::job::run(&session()?, verb),
-        Verb::DeadLetter { verb } => operations::dead_letter::run(&session()?, verb),
         Verb::Review { verb } => quality::run(&session()?, verb),
         Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),
         Verb::Report { verb } => statistics::report::run(&session()?, verb),
@@ -222,6 +215,10 @@ fn carry_out(
         Verb::Forecast(args) => acd::planning::forecast::run(output, &args, session),
         Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
         Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),
+        Verb::Derived(invocation) => invocation.run(&session()?),
+        Verb::Alarm | Verb::Cluster | Verb::DeadLetter | Verb::Limit | Verb::Registration => {
+            unreachable!("these families have only derived verbs")
+        }
     }
 }
 
@@ -299,7 +296,11 @@ fn patience(verb: &Verb) -> Duration {
 impl Session {
     /// Prints a list.
     fn list<T>(&self, request: Request<Vec<T>>, shape: &render::Shape) -> Result<Exit, Failure> {
-        let mut items: Vec<Value> = self.client.call(request.json_items())?;
+        self.sorted(shape, self.client.call(request.json_items())?)
+    }
+
+    /// Prints items; a table has names in natural order and times in the site's time zone.
+    fn sorted(&self, shape: &render::Shape, mut items: Vec<Value>) -> Result<Exit, Failure> {
         listing::sort_names(self.output, shape, &mut items);
         self.localise(shape, &mut items);
         self.print(&render::list(self.output, shape, &items))
@@ -345,6 +346,20 @@ impl Session {
         let mut item = item.clone();
         self.localise(shape, std::slice::from_mut(&mut item));
         self.print(&render::one(self.output, shape, &item))
+    }
+
+    /// Prints `text` instead of a table, and otherwise the item.
+    fn summary(&self, shape: &render::Shape, item: &Value, text: &str) -> Result<Exit, Failure> {
+        match self.output {
+            Output::Table => self.print(text),
+            Output::Json | Output::Csv => self.one(shape, item),
+        }
+    }
+
+    /// Prints one field instead of a table, so that a secret or link can be piped.
+    fn field(&self, shape: &render::Shape, item: &Value, field: &str) -> Result<Exit, Failure> {
+        let text = security::token::text_field(item, field);
+        self.summary(shape, item, &format!("{text}\n"))
     }
 
     /// Sends a command and prints its result.

@@ -23,11 +23,6 @@ pub enum QueueVerb {
         #[command(flatten)]
         order: ListDisplayArgs,
     },
-    /// Show a queue
-    Show {
-        /// Queue name
-        name: String,
-    },
     /// Print queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
     Log(queue_log::LogArgs),
     /// Add an agent to a queue, permanently or as a loan
@@ -117,7 +112,7 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
                 |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
             list(
                 session,
-                (ops::queue_list(), &shape::QUEUE),
+                (ops::queue_list().target(), &shape::QUEUE),
                 &order,
                 is_meant,
             )
@@ -158,6 +153,5 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
         }
         QueueVerb::Log(args) => queue_log::run(session, args),
         QueueVerb::Edit(verb) => edit::run_in(session, "queue", verb),
-        QueueVerb::Show { name } => session.show(ops::queue_show(&name), &shape::QUEUE),
     }
 }

@@ -13,18 +13,13 @@ use self::ladder::LadderArgs;
 use super::Session;
 use super::listing::{self, CallListArgs};
 use crate::error::{Exit, Failure};
-use crate::render::{Output, shape};
+use crate::render::Output;
 
 /// Verbs of calls.
 #[derive(Debug, Subcommand)]
 pub enum CallVerb {
     /// List active calls
     List(CallListArgs),
-    /// Show a call and its legs
-    Show {
-        /// Call ID
-        id: String,
-    },
     /// Show a call's SIP trace and events from all nodes
     #[command(visible_alias = "trace")]
     Ladder(LadderArgs),
@@ -233,7 +228,6 @@ pub struct MonitorArgs {
 pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     match verb {
         CallVerb::List(asked) => listing::calls(session, &asked),
-        CallVerb::Show { id } => session.show(ops::call_show(&id), &shape::CALL),
         CallVerb::Ladder(asked) => ladder::run(session, &asked),
         CallVerb::Dial {
             from,

@@ -4,15 +4,11 @@ use clap::Subcommand;
 use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
-use crate::render::shape;
 
 /// Subcommands for actors.
 #[derive(Debug, Subcommand)]
 pub enum ActorVerb {
-    /// List all actors with their node and restart count
-    List(GenericListArgs),
     /// Crash an actor to test its restart and alarm
     Crash {
         /// Actor type
@@ -25,14 +21,8 @@ pub enum ActorVerb {
 
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: ActorVerb) -> Result<Exit, Failure> {
-    match verb {
-        ActorVerb::List(options) => {
-            listing::list_generic(session, (ops::actor_list(), &shape::ACTOR), &options)
-        }
-        ActorVerb::Crash { kind, id } => {
-            let response = session.client.call(ops::actor_crash(&kind, &id))?;
-            let node = response["node"].as_str().unwrap_or_default();
-            session.print(&format!("crashed the {kind} actor on {node}\n"))
-        }
-    }
+    let ActorVerb::Crash { kind, id } = verb;
+    let response = session.client.call(ops::actor_crash(&kind, &id))?;
+    let node = response["node"].as_str().unwrap_or_default();
+    session.print(&format!("crashed the {kind} actor on {node}\n"))
 }

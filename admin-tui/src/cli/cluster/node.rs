@@ -7,23 +7,13 @@ use serde_json::Value;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
 
-/// Verbs of the cluster.
-#[derive(Debug, Subcommand)]
-pub enum ClusterVerb {
-    /// Show cluster status
-    Show,
-}
-
 /// Verbs of nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeVerb {
-    /// List entries
-    List(GenericListArgs),
     /// Show details
     Show {
         /// Node ID, such as `2` or `node_2`
@@ -61,9 +51,6 @@ pub enum NodeVerb {
 /// Runs a verb of nodes.
 pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     match verb {
-        NodeVerb::List(asked) => {
-            listing::list_generic(session, (ops::node_list(), &shape::NODE), &asked)
-        }
         NodeVerb::Show { id } => session.show(ops::node_show(&node_id(&id)), &shape::NODE),
         NodeVerb::Invite { ttl_s } => {
             let body = ops::Invite { ttl_s, node: None };
@@ -144,9 +131,4 @@ fn node_id(id: &str) -> String {
     } else {
         id.to_owned()
     }
-}
-
-/// Shows the cluster.
-pub fn cluster(session: &Session) -> Result<Exit, Failure> {
-    session.show(ops::cluster_show(), &shape::CLUSTER)
 }

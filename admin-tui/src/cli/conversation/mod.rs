@@ -131,8 +131,6 @@ pub enum InteractionVerb {
     },
     /// List up to 1,000 messages that were set aside, failed, or have an unknown delivery status
     Problems(GenericListArgs),
-    /// Show the progress of importing each mailbox's existing mail
-    Imports(GenericListArgs),
     /// Resend failed or unknown messages, or queue set-aside ones for an agent
     Retry(ProblemSelection),
     /// Remove messages from the problem list
@@ -236,10 +234,6 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             ops::interaction_attachment(&id, &attachment).target(),
             &file,
         ),
-        InteractionVerb::Imports(options) => {
-            let imports = (ops::interaction_imports(), &shape::MAILBOX_IMPORT);
-            listing::list_generic(session, imports, &options)
-        }
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
             (

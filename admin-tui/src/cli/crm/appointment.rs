@@ -14,8 +14,6 @@ use crate::render::{self, shape};
 pub enum AppointmentVerb {
     /// List appointments, by default from today on
     List(AppointmentFilter),
-    /// List the stations that take appointments
-    Stations,
     /// List a station's slots and their free places
     Slots {
         /// Station name
@@ -91,7 +89,6 @@ pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
     };
     let case: Value = match verb {
         AppointmentVerb::List(filter) => return list(session, &filter),
-        AppointmentVerb::Stations => return session.list(ops::station_list(), &shape::STATION),
         AppointmentVerb::Slots {
             station,
             from,

@@ -48,11 +48,6 @@ pub enum CaseVerb {
         #[command(flatten)]
         order: ListDisplayArgs,
     },
-    /// Show a case, with its notes and actions
-    Show {
-        /// Case ID (the CASE column)
-        id: String,
-    },
     /// Open a case
     #[command(name = "add", alias = "open")]
     Open(Box<OpenArgs>),
@@ -133,12 +128,6 @@ pub enum CaseVerb {
     /// List case types with their deadlines, steps and fields
     #[command(visible_alias = "types")]
     Kinds,
-    /// Delete a case and its history
-    #[command(name = "remove", alias = "delete")]
-    Delete {
-        /// Case ID
-        id: String,
-    },
 }
 
 /// Selects cases.
@@ -236,7 +225,6 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
     };
     match verb {
         CaseVerb::List { wanted, order } => list(session, &wanted, &order),
-        CaseVerb::Show { id } => one(session, session.client.call(ops::case_show(&id).json())?),
         CaseVerb::Open(asked) => open(session, *asked, wish()),
         CaseVerb::Assign { id, owner } => {
             let owner = Some(owner);
@@ -284,10 +272,6 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         CaseVerb::Import(asked) => case_import::run(session, &asked),
         CaseVerb::Export { asked, wanted } => export(session, &asked, &wanted),
         CaseVerb::Kinds => kinds(session),
-        CaseVerb::Delete { id } => {
-            session.client.call(ops::case_delete(&id))?;
-            session.print("done\n")
-        }
     }
 }
 
@@ -348,7 +332,7 @@ fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, F
 }
 
 /// Prints a case. In table output, its notes and actions follow as tables.
-fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
+pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
     let mut tables = Vec::new();
     if let Some(fields) = case.as_object_mut()
         && session.output == Output::Table

@@ -31,15 +31,6 @@ pub enum CustomerVerb {
     Import(ImportArgs),
     /// Export all customers to a re-importable .xlsx or .csv file
     Export(ExportArgs),
-    /// List CRM syncs and their progress
-    #[command(visible_alias = "syncs")]
-    Copies,
-    /// Start a full CRM sync now
-    #[command(visible_alias = "sync")]
-    Copy {
-        /// CRM sync name
-        name: String,
-    },
     /// List the rows a CRM sync rejected, with reasons, 1,000 per page
     #[command(visible_alias = "rejected")]
     Refused {
@@ -220,11 +211,6 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         } => gdpr::preview(session, person),
         CustomerVerb::Erase { person, yes, .. } => gdpr::erase(session, person, yes),
         CustomerVerb::Erasures => gdpr::erasures(session),
-        CustomerVerb::Copies => session.list(ops::customer_copies(), &shape::COPY),
-        CustomerVerb::Copy { name } => {
-            session.client.call(ops::customer_copy(&name))?;
-            session.print("sync starts in a few seconds; see `strowger customer syncs`\n")
-        }
         CustomerVerb::Refused { name, after } => {
             let import = format!("copy:{name}");
             let list = PagedList {

@@ -21,11 +21,6 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub enum ImportVerb {
     /// List the imports of the last 30 days that changed something, oldest first
     List,
-    /// Show an import and the progress of its undo
-    Show {
-        /// ID from `import list`
-        id: String,
-    },
     /// Remove the rows and DNC entries that an import added, and restore the rows that it overwrote. Rows edited
     /// since are spared and listed
     Undo {
@@ -55,7 +50,6 @@ pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     };
     match verb {
         ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
-        ImportVerb::Show { id } => session.show(ops::import_show(&id), &shape::IMPORT_RUN),
         ImportVerb::Undo { id, yes } => undo(session, &id, yes),
         ImportVerb::Spared { id } => list(
             ops::import_spared(&id).json_items(),

@@ -37,13 +37,6 @@ pub enum RecordVerb {
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Show a record
-    Show {
-        /// Record type
-        kind: String,
-        /// Record ID
-        id: String,
-    },
     /// Create or update a record: customer, client and the fields of its type
     Set {
         /// Record type
@@ -56,14 +49,6 @@ pub enum RecordVerb {
         /// Fields to set; an empty value removes a field
         #[arg(value_name = "KEY=VALUE", required = true)]
         changes: Vec<String>,
-    },
-    /// Delete a record and its history
-    #[command(name = "remove", alias = "delete")]
-    Delete {
-        /// Record type
-        kind: String,
-        /// Record ID
-        id: String,
     },
     /// Show a record's change history
     History {
@@ -117,17 +102,12 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
             };
             print_paged(session, list, &shape::RECORD)
         }
-        RecordVerb::Show { kind, id } => session.show(ops::record_show(&kind, &id), &shape::RECORD),
         RecordVerb::Set {
             kind,
             id,
             version,
             changes,
         } => set(session, (&kind, &id), version, &changes),
-        RecordVerb::Delete { kind, id } => {
-            session.client.call(ops::record_delete(&kind, &id))?;
-            session.print("done\n")
-        }
         RecordVerb::History {
             kind,
             id,

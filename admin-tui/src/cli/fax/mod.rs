@@ -44,11 +44,6 @@ pub enum FaxVerb {
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Show a fax
-    Show {
-        /// Fax ID
-        id: String,
-    },
     /// Download a fax as PDF
     Save {
         /// Fax ID
@@ -96,7 +91,6 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
             },
             &shape::FAX,
         ),
-        FaxVerb::Show { id } => session.show(ops::fax_show(&id), &shape::FAX),
         FaxVerb::Save { id, file } => {
             let fax = session.client.call(ops::fax_show(&id))?;
             recording::download_audio(session, &fax.pdf, &file)

@@ -8,7 +8,7 @@ use strowger_api::{JobFilter, ops};
 
 use crate::cli::Session;
 use crate::cli::call::cdr::resolve_time;
-use crate::cli::listing::{self, GenericListArgs};
+use crate::cli::listing;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
@@ -19,8 +19,6 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Verbs of jobs.
 #[derive(Debug, Subcommand)]
 pub enum JobVerb {
-    /// Show each target's backlog, failures and circuit breaker
-    Status(GenericListArgs),
     /// List undelivered jobs, failed ones first
     List(JobFilterArgs),
     /// Retry jobs now; by default, the failed and retrying ones
@@ -91,9 +89,6 @@ impl JobFilterArgs {
 /// Runs a verb of jobs.
 pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
     let (request, args, done) = match verb {
-        JobVerb::Status(args) => {
-            return listing::list_generic(session, (ops::job_status(), &shape::JOB_QUEUE), &args);
-        }
         JobVerb::List(args) => return list(session, args.into_filter(false)),
         JobVerb::Retry(args) => (ops::job_retry(), args, "queued"),
         JobVerb::Discard(args) => (ops::job_discard(), args, "discarded"),

@@ -1,7 +1,5 @@
 //! Operating a cluster: alarms, events and recovery.
 
-pub mod alarm;
-pub mod dead_letter;
 pub mod doctor;
 pub mod error_page;
 pub mod events;

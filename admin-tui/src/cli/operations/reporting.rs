@@ -11,8 +11,6 @@ use crate::render::{self, shape};
 /// Subcommands for the reporting database.
 #[derive(Debug, Subcommand)]
 pub enum ReportingVerb {
-    /// Show the lag and backfill progress of each copy
-    Status,
     /// Rebuild a node's SQLite file, or PostgreSQL's tables, from the stored history
     Rebuild {
         /// The node; by default the one that responds
@@ -29,26 +27,22 @@ pub enum ReportingVerb {
 
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
-    match verb {
-        ReportingVerb::Status => session.list(ops::reporting_status(), &shape::REPORTING_COPY),
-        ReportingVerb::Rebuild {
-            node,
-            postgres,
-            take_over,
-        } => {
-            let body = ReportingRebuild {
-                node,
-                postgres,
-                take_over,
-            };
-            let copies: Vec<Value> = session
-                .client
-                .send(ops::reporting_rebuild().json_items(), &body)?;
-            session.print(&render::list(
-                session.output,
-                &shape::REPORTING_COPY,
-                &copies,
-            ))
-        }
-    }
+    let ReportingVerb::Rebuild {
+        node,
+        postgres,
+        take_over,
+    } = verb;
+    let body = ReportingRebuild {
+        node,
+        postgres,
+        take_over,
+    };
+    let copies: Vec<Value> = session
+        .client
+        .send(ops::reporting_rebuild().json_items(), &body)?;
+    session.print(&render::list(
+        session.output,
+        &shape::REPORTING_COPY,
+        &copies,
+    ))
 }

@@ -9,9 +9,6 @@ use crate::render::{self, Output, shape};
 /// Verbs of the hold.
 #[derive(Debug, clap::Subcommand)]
 pub enum RestoreVerb {
-    /// List the campaigns, accounts, callbacks and notifications that are held
-    #[command(alias = "list")]
-    Status,
     /// Resume held work, including its backlog
     Resume {
         /// An item from `restore status`, or `all`
@@ -28,7 +25,6 @@ pub enum RestoreVerb {
 /// Runs a verb of the hold.
 pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
     let (request, done) = match verb {
-        RestoreVerb::Status => return session.list(ops::restore_status(), &shape::RESTORE_HOLD),
         RestoreVerb::Resume { item } => (ops::restore_resume(&item), "resumed"),
         RestoreVerb::Discard { item } => (ops::restore_discard(&item), "discarded"),
     };

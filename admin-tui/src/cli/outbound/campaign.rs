@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use strowger_api::{CampaignDryRun, CampaignPerson, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -16,13 +15,6 @@ const NAMED: usize = 20;
 /// Verbs of campaigns.
 #[derive(Debug, Subcommand)]
 pub enum CampaignVerb {
-    /// List campaigns with their statistics
-    List(GenericListArgs),
-    /// Show a campaign
-    Show {
-        /// Campaign name
-        name: String,
-    },
     /// Preview which customers match the campaign's rule and why, without dialling
     #[command(visible_alias = "preview")]
     Try {
@@ -45,16 +37,6 @@ pub enum CampaignVerb {
         /// Campaign name
         name: String,
     },
-    /// Pause a campaign; active calls continue
-    Pause {
-        /// Campaign name
-        name: String,
-    },
-    /// Resume a campaign
-    Resume {
-        /// Campaign name
-        name: String,
-    },
     /// Changes the configuration.
     #[command(flatten)]
     Edit(ObjectVerb),
@@ -63,13 +45,6 @@ pub enum CampaignVerb {
 /// Runs a verb of campaigns.
 pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
-        CampaignVerb::List(asked) => {
-            listing::list_generic(session, (ops::campaign_list(), &shape::CAMPAIGN), &asked)
-        }
-        CampaignVerb::Show { name } => {
-            let campaign = session.client.call(ops::campaign_show(&name).json())?;
-            show(session, campaign)
-        }
         CampaignVerb::Edit(verb) => edit::run_in(session, "campaign", verb),
         CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
         CampaignVerb::Compliance { name, daily } => session.list(
@@ -80,18 +55,10 @@ pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
             let campaign = session.client.call(ops::campaign_show(&name))?;
             super::campaign_results::print(session, &campaign)
         }
-        CampaignVerb::Pause { name } => show(
-            session,
-            session.client.call(ops::campaign_pause(&name).json())?,
-        ),
-        CampaignVerb::Resume { name } => show(
-            session,
-            session.client.call(ops::campaign_resume(&name).json())?,
-        ),
     }
 }
 
-fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
+pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
     if let Some(fields) = campaign
         .as_object_mut()
         .filter(|_| session.output != Output::Json)

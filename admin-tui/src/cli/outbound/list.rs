@@ -26,8 +26,6 @@ pub enum LeadListVerb {
         /// Only those of this campaign
         campaign: Option<String>,
     },
-    /// Show a list with its columns and its leads by result
-    Show(ListRef),
     /// Import a lead file with all its columns. Rejected rows are skipped and cause exit code 1
     Import {
         /// The file.
@@ -136,12 +134,6 @@ pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
             ops::list_list().params(&[("campaign", campaign)]),
             &shape::LEAD_LIST,
         ),
-        LeadListVerb::Show(target) => {
-            let list = session
-                .client
-                .call(ops::list_show(&target.campaign, &target.list).json())?;
-            session.one(&shape::LEAD_LIST, &list)
-        }
         LeadListVerb::Import {
             file,
             name,

@@ -36,11 +36,6 @@ pub enum TaskVerb {
         #[arg(long)]
         preview: bool,
     },
-    /// Show a task with its call attempts and recordings
-    Show {
-        /// Task ID
-        id: String,
-    },
     /// Add a task to a campaign's call list
     Add(Box<AddArgs>),
     /// Reschedule a task
@@ -225,15 +220,12 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             agent,
             campaign,
         }),
-        TaskVerb::Show { id } => {
-            print_task(session, session.client.call(ops::task_show(&id).json())?)
-        }
         TaskVerb::Add(args) => add(session, *args),
         TaskVerb::Set { id, due } => {
             let answer = session
                 .client
                 .send(ops::task_edit(&id), &strowger_api::TaskEdit { due })?;
-            crate::cli::security::user::print_done(session, &answer)
+            crate::cli::security::user::print_done(session, answer)
         }
         TaskVerb::Convert { id, undo } => {
             session
@@ -285,7 +277,7 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
 }
 
 /// In a table, each part of the response and the lead that is set gets its own line.
-fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
+pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
     if let Some(fields) = task
         .as_object_mut()
         .filter(|_| session.output == Output::Table)

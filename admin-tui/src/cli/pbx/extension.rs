@@ -6,30 +6,15 @@ use strowger_formats::table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::site::edit::ObjectVerb;
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Verbs of a family that can only be listed.
-#[derive(Debug, Subcommand)]
-pub enum ListVerb {
-    /// List entries
-    List(GenericListArgs),
-}
-
 /// Verbs of extensions.
 #[derive(Debug, Subcommand)]
 pub enum ExtensionVerb {
-    /// List entries
-    List(GenericListArgs),
-    /// Show details
-    Show {
-        /// Extension number
-        name: String,
-    },
     /// Add or update extensions from a table (extension, password) or a FreePBX or 3CX export
     Import {
         /// The table, with the columns `extension` and `password`
@@ -46,11 +31,6 @@ pub enum ExtensionVerb {
         /// Output options
         #[command(flatten)]
         form: crate::cli::call::ladder::TraceArgs,
-    },
-    /// Generate and print a new SIP password, and drop the phones' registrations
-    ResetPassword {
-        /// Extension number
-        name: String,
     },
     /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
@@ -104,26 +84,10 @@ pub enum OnOff {
 /// Runs a verb of extensions.
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
     match verb {
-        ExtensionVerb::List(asked) => {
-            listing::list_generic(session, (ops::extension_list(), &shape::EXTENSION), &asked)
-        }
         ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),
-        ExtensionVerb::Show { name } => session.show(ops::extension_show(&name), &shape::EXTENSION),
         ExtensionVerb::Import { table, replace } => import(session, &table, replace),
         ExtensionVerb::Trace { name, form } => {
             crate::cli::call::ladder::show(session, ops::extension_trace(&name), &form)
-        }
-        ExtensionVerb::ResetPassword { name } => {
-            let secret = session
-                .client
-                .call(ops::extension_reset_password(&name).json())?;
-            match session.output {
-                Output::Table => session.print(&format!(
-                    "{}\n",
-                    sanitise(secret["password"].as_str().unwrap_or_default())
-                )),
-                Output::Json | Output::Csv => session.one(&shape::SIP_PASSWORD, &secret),
-            }
         }
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::FollowMe(args) => super::follow_me::run(session, args),
@@ -193,11 +157,4 @@ fn text(result: &ExtensionsImported) -> String {
         "{what} version {}; {} added, {} updated, {} unchanged, {} removed{disabled}\n",
         result.version, result.added, result.updated, result.unchanged, result.removed
     )
-}
-
-/// Lists registered phones.
-pub fn registrations(session: &Session, verb: &ListVerb) -> Result<Exit, Failure> {
-    let ListVerb::List(asked) = verb;
-    let list_at = (ops::registration_list(), &shape::REGISTRATION);
-    listing::list_generic(session, list_at, asked)
 }

@@ -4,7 +4,6 @@ use clap::Subcommand;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::site::edit::ObjectVerb;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
@@ -13,8 +12,6 @@ use crate::text;
 /// Verbs of opening hours.
 #[derive(Debug, Subcommand)]
 pub enum HoursVerb {
-    /// List schedules with their current state and next change
-    List(GenericListArgs),
     /// Show details
     Show {
         /// Name in the site configuration
@@ -55,9 +52,6 @@ pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
         session.act(Action::HoursOverride { hours, open, for_s })
     };
     match verb {
-        HoursVerb::List(asked) => {
-            listing::list_generic(session, (ops::hours_list(), &shape::HOURS), &asked)
-        }
         HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
         HoursVerb::Show { name, date: None } => session.show(ops::hours_show(&name), &shape::HOURS),
         HoursVerb::Show {

@@ -7,7 +7,6 @@ use strowger_formats::table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
-use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -39,23 +38,6 @@ pub enum PhoneVerb {
     },
     /// Add or update phones from a table (mac, extension, model); any error aborts the whole import
     Import(crate::cli::table::TableArgs),
-    /// List entries
-    List(GenericListArgs),
-    /// Show details
-    Show {
-        /// MAC address
-        mac: String,
-    },
-    /// Allow a phone to fetch a password again, for example after a factory reset
-    Renew {
-        /// MAC address
-        mac: String,
-    },
-    /// Remove a phone and revoke its credentials
-    Remove {
-        /// MAC address
-        mac: String,
-    },
 }
 
 /// Runs a verb of phones.
@@ -84,21 +66,6 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
             }
         }
         PhoneVerb::Import(args) => import(session, &args),
-        PhoneVerb::List(asked) => {
-            listing::list_generic(session, (ops::phone_list(), &shape::PHONE), &asked)
-        }
-        PhoneVerb::Show { mac } => session.show(ops::phone_show(&mac), &shape::PHONE),
-        PhoneVerb::Renew { mac } => {
-            let phone = session.client.call(ops::phone_renew(&mac).json())?;
-            match session.output {
-                Output::Table => session.print("done; restart the phone\n"),
-                Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
-            }
-        }
-        PhoneVerb::Remove { mac } => {
-            session.client.call(ops::phone_remove(&mac))?;
-            session.print("done\n")
-        }
     }
 }
 

@@ -22,11 +22,6 @@ use crate::text;
 pub enum ReviewVerb {
     /// List reviews, newest first
     List(ListArgs),
-    /// Show a review with its criteria, ratings and comments
-    Show {
-        /// Review ID
-        id: String,
-    },
     /// Put a finished call or conversation up for review
     Add(AddArgs),
     /// Start a calibration, in which reviewers score one contact independently
@@ -55,11 +50,6 @@ pub enum ReviewVerb {
         /// Dispute the score
         #[arg(long, requires = "text")]
         dispute: bool,
-    },
-    /// Close a calibration and compare the reviewers
-    Close {
-        /// Review ID
-        id: String,
     },
     /// Delete a review, or one comment
     Remove {
@@ -193,7 +183,6 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
             };
             return session.outcome(&client.call(request)?);
         }
-        ReviewVerb::Show { id } => client.call(ops::review_show(&id).json())?,
         ReviewVerb::Add(args) => open(args, false)?,
         ReviewVerb::Calibrate(args) => open(args, true)?,
         ReviewVerb::Score(args) => {
@@ -223,9 +212,8 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
                 &NewReviewReply { text, dispute },
             )?
         }
-        ReviewVerb::Close { id } => client.call(ops::review_close(&id).json())?,
     };
-    show(session, &review)
+    show(session, review)
 }
 
 /// The URL of a review's page.
@@ -293,10 +281,10 @@ fn position_ms(text: &str) -> Result<u64, String> {
         .map_err(|_| "use a time such as 1:05, or whole seconds".to_owned())
 }
 
-fn show(session: &Session, value: &Value) -> Result<Exit, Failure> {
+pub fn show(session: &Session, value: Value) -> Result<Exit, Failure> {
     let parsed = serde_json::from_value::<ReviewDetail>(value.clone()).ok();
     let Some(review) = parsed.filter(|_| session.output == Output::Table) else {
-        return session.one(&shape::REVIEW, value);
+        return session.one(&shape::REVIEW, &value);
     };
     session.one(&shape::REVIEW, &json!(review.summary))?;
     let criteria = review.form.criteria.iter().map(|criterion| {

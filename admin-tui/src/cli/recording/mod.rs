@@ -47,11 +47,6 @@ pub enum RecordingVerb {
         #[command(flatten)]
         order: ListDisplayArgs,
     },
-    /// Show a recording's duration, gaps and review
-    Show {
-        /// Recording or call ID
-        id: String,
-    },
     /// Export the audio as WAV or compressed Opus
     Export {
         /// Recording or call ID
@@ -91,11 +86,6 @@ pub enum RecordingVerb {
     },
     /// Release a legal hold; normal retention applies again
     Release {
-        /// Recording or call ID
-        id: String,
-    },
-    /// Delete a recording
-    Remove {
         /// Recording or call ID
         id: String,
     },
@@ -141,7 +131,6 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                 Ok(render::list(session.output, &shape::RECORDING, &rows))
             })
         }
-        RecordingVerb::Show { id } => session.show(ops::recording_show(&id), &shape::RECORDING),
         RecordingVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
             export(session, &id, &file)
@@ -158,10 +147,6 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
         }
         RecordingVerb::Hold { id } => hold(session, &id, true),
         RecordingVerb::Release { id } => hold(session, &id, false),
-        RecordingVerb::Remove { id } => {
-            client.call(ops::recording_remove(&id))?;
-            session.print("done\n")
-        }
     }
 }
 

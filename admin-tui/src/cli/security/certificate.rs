@@ -13,8 +13,6 @@ use crate::render::shape;
 /// Verbs of the certificate.
 #[derive(Debug, Subcommand)]
 pub enum CertificateVerb {
-    /// Show the installed certificate
-    Show,
     /// Install or replace the certificate on all nodes, without dropping calls
     Install {
         /// PEM file with the certificate and its intermediates, such as fullchain.pem
@@ -22,33 +20,17 @@ pub enum CertificateVerb {
         /// PEM file with the private key
         key: PathBuf,
     },
-    /// Remove the certificate from all nodes
-    Remove,
-    /// Reissue the nodes' own certificates with new keys, without dropping calls
-    Renew,
 }
 
 /// Runs a verb of the certificate.
 pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
-    match verb {
-        CertificateVerb::Show => {}
-        CertificateVerb::Install { certificate, key } => {
-            let upload = CertificateUpload {
-                certificate: read_small(&certificate)?,
-                key: read_small(&key)?,
-            };
-            session
-                .client
-                .send(ops::certificate_install().json(), &upload)?;
-        }
-        CertificateVerb::Renew => return session.list(ops::certificate_renew(), &shape::CA_NODE),
-        CertificateVerb::Remove => {
-            session.client.call(ops::certificate_remove())?;
-            return session.print("certificate removed\n");
-        }
-    }
-    session.one(
-        &shape::CERTIFICATE,
-        &session.client.call(ops::certificate_show().json())?,
-    )
+    let CertificateVerb::Install { certificate, key } = verb;
+    let upload = CertificateUpload {
+        certificate: read_small(&certificate)?,
+        key: read_small(&key)?,
+    };
+    session
+        .client
+        .send(ops::certificate_install().json(), &upload)?;
+    session.show(ops::certificate_show(), &shape::CERTIFICATE)
 }

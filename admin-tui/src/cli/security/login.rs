@@ -102,7 +102,7 @@ pub fn logout(session: &Session) -> Result<Exit, Failure> {
         Err(failure) => return Err(failure),
     }
     files::delete_login(session.client.access().token_file.as_deref())?;
-    super::user::print_done(session, &json!({}))
+    super::user::print_done(session, json!({}))
 }
 
 fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {

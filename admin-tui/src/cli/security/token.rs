@@ -51,14 +51,6 @@ pub enum TokenVerb {
         #[arg(long)]
         auto_answer: bool,
     },
-    /// List tokens, without their secrets
-    List,
-    /// Revoke a token immediately on all nodes
-    #[command(visible_alias = "remove")]
-    Revoke {
-        /// Token ID or name
-        id: String,
-    },
     /// Rotate the admin token, revoking the old one on all nodes
     #[command(visible_alias = "rotate-admin")]
     RenewAdmin,
@@ -125,11 +117,6 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 Output::Table => session.print(&format!("{}\n", text_field(&made, "token"))),
                 Output::Json | Output::Csv => session.one(&shape::NEW_TOKEN, &made),
             }
-        }
-        TokenVerb::List => session.list(ops::token_list(), &shape::TOKEN),
-        TokenVerb::Revoke { id } => {
-            session.client.call(ops::token_revoke(&id))?;
-            session.print("done\n")
         }
         TokenVerb::RenewAdmin => renew(session),
     }

@@ -39,13 +39,6 @@ pub enum UserVerb {
         #[arg(long, value_name = "NAME")]
         client: Option<String>,
     },
-    /// List users
-    List,
-    /// Show a user
-    Show {
-        /// Login name
-        name: String,
-    },
     /// Change a user's role or scope; this keeps the credentials and ends the sessions
     Set {
         /// Login name
@@ -54,33 +47,8 @@ pub enum UserVerb {
         #[command(flatten)]
         changes: UserChanges,
     },
-    /// Discard a user's credentials and sessions, and print a new invitation link
-    Reset {
-        /// Login name
-        name: String,
-    },
     /// Generate and print a new hot desking PIN for an agent
     Pin {
-        /// Login name
-        name: String,
-    },
-    /// End all sessions of a user, and sign the agent out
-    Logout {
-        /// Login name
-        name: String,
-    },
-    /// End a user's sessions and softphone registrations, and refuse further logins
-    Disable {
-        /// Login name
-        name: String,
-    },
-    /// Let a disabled user log in again
-    Enable {
-        /// Login name
-        name: String,
-    },
-    /// Remove a user and end their sessions
-    Remove {
         /// Login name
         name: String,
     },
@@ -122,9 +90,7 @@ pub struct UserChanges {
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
     let client = &session.client;
-    let changed = match verb {
-        UserVerb::List => return session.list(ops::user_list(), &shape::USER),
-        UserVerb::Show { name } => return session.show(ops::user_show(&name), &shape::USER),
+    match verb {
         UserVerb::Set { name, changes } => {
             let edit = UserEdit {
                 role: changes.role,
@@ -135,10 +101,10 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 client: changes.no_client.then(String::new).or(changes.client),
                 agent_number: changes.number,
             };
-            return session.one(
+            session.one(
                 &shape::USER,
                 &client.send(ops::user_set(&name).json(), &edit)?,
-            );
+            )
         }
         UserVerb::Add {
             name,
@@ -160,48 +126,37 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 client: company,
                 agent_number: number,
             };
-            return print_invitation(session, &client.send(ops::user_add().json(), &user)?);
-        }
-        UserVerb::Reset { name } => {
-            return print_invitation(session, &client.call(ops::user_reset(&name).json())?);
+            print_invitation(session, client.send(ops::user_add().json(), &user)?)
         }
         UserVerb::Pin { name } => {
             let answer = client.send(ops::user_pin(&name).json(), &AgentPin { pin: None })?;
-            return match session.output {
-                Output::Table => session.print(&format!("{}\n", text_field(&answer, "pin"))),
-                Output::Json | Output::Csv => session.one(&shape::AGENT_PIN, &answer),
-            };
+            session.field(&shape::AGENT_PIN, &answer, "pin")
         }
-        UserVerb::Logout { name } => client.call(ops::user_logout(&name))?,
-        UserVerb::Remove { name } => client.call(ops::user_remove(&name))?,
-        UserVerb::Disable { name } => client.call(ops::user_disable(&name))?,
-        UserVerb::Enable { name } => client.call(ops::user_enable(&name))?,
-    };
-    print_done(session, &changed)
+    }
 }
 
 /// Confirms a change that has no result.
-pub(crate) fn print_done(session: &Session, answer: &Value) -> Result<Exit, Failure> {
+pub(crate) fn print_done(session: &Session, answer: Value) -> Result<Exit, Failure> {
     match session.output {
-        Output::Json => session.print(&crate::render::json(answer)),
+        Output::Json => session.print(&crate::render::json(&answer)),
         Output::Table | Output::Csv => session.print("done\n"),
     }
 }
 
 /// Prints only the link to stdout, so that it can be piped.
-fn print_invitation(session: &Session, invitation: &Value) -> Result<Exit, Failure> {
+pub fn print_invitation(session: &Session, invitation: Value) -> Result<Exit, Failure> {
     if session.output != Output::Table {
-        return session.one(&shape::USER_INVITATION, invitation);
+        return session.one(&shape::USER_INVITATION, &invitation);
     }
     let [user, expiry, number] =
-        ["user", "expires_at", "agent_number"].map(|field| text_field(invitation, field));
+        ["user", "expires_at", "agent_number"].map(|field| text_field(&invitation, field));
     if !number.is_empty() {
         eprintln!("Agent number for hot desking: {number}");
     }
-    let warning = text_field(invitation, "warning");
+    let warning = text_field(&invitation, "warning");
     if !warning.is_empty() {
         eprintln!("warning: {warning}");
     }
     eprintln!("Send this single-use link to {user}; it expires on {expiry:.10}:");
-    session.print(&format!("{}\n", text_field(invitation, "link")))
+    session.print(&format!("{}\n", text_field(&invitation, "link")))
 }

@@ -4,20 +4,14 @@ use std::path::PathBuf;
 
 use strowger_api::ops;
 
-use crate::cli::listing::{self, GenericListArgs};
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
-use crate::render::shape;
 
 /// Report subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum ReportVerb {
-    /// List scheduled reports
-    List(GenericListArgs),
     /// Write a self-contained HTML report with charts
     Html(HtmlArgs),
-    /// List saved SQL reports
-    Saved(GenericListArgs),
     /// Run a saved SQL report
     Run {
         /// Its name
@@ -60,14 +54,6 @@ pub struct HtmlArgs {
 /// Runs a report subcommand.
 pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
-        ReportVerb::List(list) => {
-            listing::list_generic(session, (ops::report_list(), &shape::REPORT), &list)
-        }
-        ReportVerb::Saved(list) => listing::list_generic(
-            session,
-            (ops::saved_report_list(), &shape::SAVED_REPORT),
-            &list,
-        ),
         ReportVerb::Run {
             name,
             period,

@@ -6,7 +6,7 @@ use strowger_api::ops;
 
 use super::Session;
 use super::call::cdr::{self, CdrFilterArgs, ListArgs};
-use super::listing::{self, GenericListArgs, ListDisplayArgs};
+use super::listing::ListDisplayArgs;
 use super::site::edit;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -15,13 +15,6 @@ use crate::text;
 /// The subcommands of `target`.
 #[derive(Debug, Subcommand)]
 pub enum TargetVerb {
-    /// List targets with their last daily check and today's value
-    List(GenericListArgs),
-    /// Show one target
-    Show {
-        /// Target name
-        name: String,
-    },
     /// List a target's daily results and drivers
     History {
         /// Target name
@@ -40,25 +33,8 @@ pub enum TargetVerb {
 /// The subcommands of `canary`.
 #[derive(Debug, Subcommand)]
 pub enum CanaryVerb {
-    /// List canaries
-    List(GenericListArgs),
-    /// Compare a canary's candidate with its baseline
-    Show {
-        /// Canary name
-        name: String,
-    },
     /// List the candidate's calls that counted against a target
     Calls(CallsArgs),
-    /// Route all new calls to the baseline
-    Rollback {
-        /// Canary name
-        name: String,
-    },
-    /// Start again with empty samples, also after a rollback
-    Restart {
-        /// Canary name
-        name: String,
-    },
     /// Configuration changes.
     #[command(flatten)]
     Edit(edit::ObjectVerb),
@@ -86,10 +62,6 @@ pub struct CallsArgs {
 /// Runs `strowger target`.
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
-        TargetVerb::List(asked) => {
-            listing::list_generic(session, (ops::target_list(), &shape::TARGET), &asked)
-        }
-        TargetVerb::Show { name } => session.show(ops::target_show(&name), &shape::TARGET),
         TargetVerb::History { name, period } => history(session, &name, &period),
         TargetVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.target),
         TargetVerb::Edit(verb) => edit::run_in(session, "target", verb),
@@ -98,18 +70,13 @@ pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
 
 /// Runs `strowger canary`.
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
-    let mut canary: Value = match verb {
-        CanaryVerb::List(asked) => {
-            return listing::list_generic(session, (ops::canary_list(), &shape::CANARY), &asked);
-        }
-        CanaryVerb::Calls(asked) => {
-            return calls(session, asked, |selection| &mut selection.canary);
-        }
-        CanaryVerb::Edit(verb) => return edit::run_in(session, "canary", verb),
-        CanaryVerb::Show { name } => session.client.call(ops::canary_show(&name).json())?,
-        CanaryVerb::Rollback { name } => session.client.call(ops::canary_rollback(&name).json())?,
-        CanaryVerb::Restart { name } => session.client.call(ops::canary_restart(&name).json())?,
-    };
+    match verb {
+        CanaryVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.canary),
+        CanaryVerb::Edit(verb) => edit::run_in(session, "canary", verb),
+    }
+}
+
+pub fn print_canary(session: &Session, mut canary: Value) -> Result<Exit, Failure> {
     let fields = canary
         .as_object_mut()
         .filter(|_| session.output == Output::Table);

@@ -22,11 +22,6 @@ pub enum TranscriptVerb {
     /// Search transcripts, newest first
     #[command(visible_alias = "list")]
     Search(Box<Search>),
-    /// Transcribe an older recording, or transcribe one again
-    Request {
-        /// Recording or call ID
-        id: String,
-    },
 }
 
 /// A transcript search.
@@ -60,10 +55,6 @@ pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
             show(session, &session.client.call(ops::transcript_show(&id))?)
         }
         TranscriptVerb::Search(wanted) => search(session, *wanted),
-        TranscriptVerb::Request { id } => {
-            session.client.call(ops::transcript_request(&id))?;
-            session.print("queued\n")
-        }
     }
 }
 

@@ -4,21 +4,12 @@ use clap::Subcommand;
 use strowger_api::{Action, ops};
 
 use super::Session;
-use super::listing::{self, GenericListArgs};
 use super::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
-use crate::render::shape;
 
 /// Verbs of trunks.
 #[derive(Debug, Subcommand)]
 pub enum TrunkVerb {
-    /// List entries
-    List(GenericListArgs),
-    /// Show details
-    Show {
-        /// Name in the site configuration
-        name: String,
-    },
     /// Show recent REGISTER and OPTIONS messages from all nodes
     Trace {
         /// Name in the site configuration
@@ -46,11 +37,7 @@ pub enum TrunkVerb {
 /// Runs a verb of trunks.
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
-        TrunkVerb::List(asked) => {
-            listing::list_generic(session, (ops::trunk_list(), &shape::TRUNK), &asked)
-        }
         TrunkVerb::Edit(verb) => edit::run_in(session, "trunk", verb),
-        TrunkVerb::Show { name } => session.show(ops::trunk_show(&name), &shape::TRUNK),
         TrunkVerb::Trace { name, form } => {
             super::call::ladder::show(session, ops::trunk_trace(&name), &form)
         }

@@ -6,21 +6,12 @@ use clap::Subcommand;
 use strowger_api::{ForwardVoicemail, ops};
 
 use super::Session;
-use super::listing::{self, GenericListArgs};
 use super::recording::download_audio;
 use crate::error::{Exit, Failure};
-use crate::render::shape;
 
 /// Verbs of mailboxes.
 #[derive(Debug, Subcommand)]
 pub enum MailboxVerb {
-    /// List voicemail boxes with message counts
-    List(GenericListArgs),
-    /// List the messages in a voicemail box, oldest first
-    Show {
-        /// Extension or queue that owns the voicemail box
-        name: String,
-    },
     /// Play a message on a phone; press 4 to rewind or 6 to skip ten seconds
     Play {
         /// Message or greeting ID
@@ -43,37 +34,12 @@ pub enum MailboxVerb {
         /// Destination extension or queue
         to: String,
     },
-    /// Keep a message, so that it does not expire
-    Keep {
-        /// Message ID
-        id: String,
-    },
-    /// Let a kept message expire again, counting from when it was left
-    Unkeep {
-        /// Message ID
-        id: String,
-    },
-    /// Discard a PIN that was set by phone; the site file's PIN applies again
-    ResetPin {
-        /// Extension that owns the voicemail box
-        name: String,
-    },
-    /// Delete a message, or delete a greeting to restore the default
-    #[command(name = "remove", alias = "delete")]
-    Delete {
-        /// Message or greeting ID
-        id: String,
-    },
 }
 
 /// Runs a verb of mailboxes.
 pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {
-        MailboxVerb::List(asked) => {
-            listing::list_generic(session, (ops::mailbox_list(), &shape::MAILBOX), &asked)
-        }
-        MailboxVerb::Show { name } => session.list(ops::mailbox_show(&name), &shape::MESSAGE),
         MailboxVerb::Play { id, at } => {
             client.send(ops::mailbox_play(&id), &ops::PlaybackTarget { at })?;
             session.print("done\n")
@@ -84,22 +50,6 @@ pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
         }
         MailboxVerb::Forward { id, to } => {
             client.send(ops::mailbox_forward(&id), &ForwardVoicemail { to })?;
-            session.print("done\n")
-        }
-        MailboxVerb::Keep { id } => {
-            client.call(ops::mailbox_keep(&id))?;
-            session.print("done\n")
-        }
-        MailboxVerb::Unkeep { id } => {
-            client.call(ops::mailbox_unkeep(&id))?;
-            session.print("done\n")
-        }
-        MailboxVerb::ResetPin { name } => {
-            client.call(ops::mailbox_reset_pin(&name))?;
-            session.print("done\n")
-        }
-        MailboxVerb::Delete { id } => {
-            client.call(ops::mailbox_delete(&id))?;
             session.print("done\n")
         }
     }
