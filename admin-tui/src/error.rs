@@ -158,6 +158,15 @@ impl Failure {
         }
     }
 
+    /// An output file that cannot be written.
+    pub fn unwritten(file: &std::path::Path, why: impl ToString) -> Self {
+        Self::Unwritten {
+            what: file.display().to_string(),
+            why: why.to_string(),
+            next: "choose a writable directory".to_owned(),
+        }
+    }
+
     /// A failure of the terminal or of standard I/O.
     pub fn terminal(why: impl Into<String>) -> Self {
         Self::Terminal { why: why.into() }

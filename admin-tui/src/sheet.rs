@@ -88,6 +88,18 @@ pub struct Column {
     pub kind: Kind,
 }
 
+impl Column {
+    /// Builds a column from a row of a constant table: heading, width, field and kind.
+    pub fn new((heading, width, field, kind): (&str, u8, &str, Kind)) -> Self {
+        Self {
+            heading: heading.to_owned(),
+            width,
+            field: field.to_owned(),
+            kind,
+        }
+    }
+}
+
 /// The columns of a file, and the name of its sheet.
 #[derive(Clone, Debug)]
 pub struct Layout {
@@ -100,17 +112,9 @@ pub struct Layout {
 impl Layout {
     /// That of call records.
     fn calls() -> Self {
-        let columns = CALLS
-            .into_iter()
-            .map(|(heading, width, field, kind)| Column {
-                heading: heading.to_owned(),
-                width,
-                field: field.to_owned(),
-                kind,
-            });
         Self {
             name: "Calls".to_owned(),
-            columns: columns.collect(),
+            columns: CALLS.map(Column::new).into(),
         }
     }
 

@@ -24,6 +24,17 @@ pub fn prompt_yes_no(question: &str) -> Result<bool, Failure> {
     Ok(matches!(answer.trim(), "yes" | "y"))
 }
 
+/// Fails unless `--yes` is given or the user confirms the deletion at a terminal.
+pub fn deletion(yes: bool, question: &str) -> Result<(), Failure> {
+    if yes || is_interactive() && prompt_yes_no(question)? {
+        return Ok(());
+    }
+    Err(Failure::usage(
+        "the deletion was not confirmed",
+        "add --yes",
+    ))
+}
+
 /// The customer with an id, or those with a number, as somebody recognises them.
 pub fn describe_customers(
     session: &Session,

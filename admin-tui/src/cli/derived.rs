@@ -135,7 +135,7 @@ impl Invocation {
                 .request::<Value>(operation.method, path, body)
         };
         match self.verb.print {
-            Print::Filtered(shape) => listing::list_filtered(session, (path, shape), &self.list),
+            Print::Filtered(shape) => listing::list_generic(session, (path, shape), &self.list),
             Print::Shaped(shape) if matches!(operation.response, Content::List(_)) => {
                 session.sorted(shape, session.client.request(operation.method, path, body)?)
             }

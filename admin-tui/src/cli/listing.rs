@@ -205,16 +205,7 @@ pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
 }
 
 /// Lists what is at a path.
-pub fn list_generic<T>(
-    session: &Session,
-    (request, shape): (Request<Vec<T>>, &Shape),
-    asked: &GenericListArgs,
-) -> Result<Exit, Failure> {
-    list_filtered(session, (request.target(), shape), asked)
-}
-
-/// As [`list_generic`], for a request path.
-pub fn list_filtered(
+pub fn list_generic(
     session: &Session,
     list_at: (&str, &Shape),
     asked: &GenericListArgs,
@@ -263,7 +254,7 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     rows.truncate(most);
     let next = cursor(&rows).filter(|_| has_more);
     session.localise(shape, &mut rows);
-    let exit = session.print(&render::list(session.output, shape, &rows));
+    let exit = session.rows(shape, &rows);
     if let Some(next) = next {
         let next = format!(
             "next page: --after {}; use --limit N for more",

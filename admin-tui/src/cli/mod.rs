@@ -44,6 +44,8 @@ use std::time::Duration;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use jiff::tz::TimeZone;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Command};
@@ -303,7 +305,12 @@ impl Session {
     fn sorted(&self, shape: &render::Shape, mut items: Vec<Value>) -> Result<Exit, Failure> {
         listing::sort_names(self.output, shape, &mut items);
         self.localise(shape, &mut items);
-        self.print(&render::list(self.output, shape, &items))
+        self.rows(shape, &items)
+    }
+
+    /// Prints items as they are.
+    fn rows(&self, shape: &render::Shape, items: &[Value]) -> Result<Exit, Failure> {
+        self.print(&render::list(self.output, shape, items))
     }
 
     /// Prints the requested object.
@@ -360,6 +367,16 @@ impl Session {
     fn field(&self, shape: &render::Shape, item: &Value, field: &str) -> Result<Exit, Failure> {
         let text = security::token::text_field(item, field);
         self.summary(shape, item, &format!("{text}\n"))
+    }
+
+    /// Sends a request, and confirms it in every output format.
+    fn submit<R: DeserializeOwned, B: Serialize>(
+        &self,
+        request: Request<R, B>,
+        body: &B,
+    ) -> Result<Exit, Failure> {
+        self.client.send(request, body)?;
+        self.print("done\n")
     }
 
     /// Sends a command and prints its result.

@@ -74,5 +74,5 @@ pub fn run(session: &Session, args: SearchArgs) -> Result<Exit, Failure> {
         );
     }
     session.localise(&shape::SEARCH_HIT, &mut rows);
-    session.print(&render::list(session.output, &shape::SEARCH_HIT, &rows))
+    session.rows(&shape::SEARCH_HIT, &rows)
 }

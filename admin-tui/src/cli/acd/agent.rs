@@ -126,10 +126,7 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
         AgentVerb::SkipFields { id, reason } => {
             let request = strowger_api::FieldSkipRequest { reason, call: None };
             run_for_agent(session, &id, NameMatchMode::Name, |agent| {
-                session
-                    .client
-                    .send(ops::agent_skip_fields(agent), &request)?;
-                session.print("done\n")
+                session.submit(ops::agent_skip_fields(agent), &request)
             })
         }
         AgentVerb::Message { id, text } => act(id, &|agent| Action::Message {

@@ -63,7 +63,11 @@ pub struct StartArgs {
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
         OutageVerb::List(asked) => {
-            return listing::list_generic(session, (ops::outage_list(), &shape::OUTAGE), &asked);
+            return listing::list_generic(
+                session,
+                (ops::outage_list().target(), &shape::OUTAGE),
+                &asked,
+            );
         }
         OutageVerb::Start(args) => {
             let new = NewOutage {

@@ -103,7 +103,7 @@ pub struct CdrFilterArgs {
 }
 
 /// Selects records for a list.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct ListArgs {
     /// The conditions.
     #[command(flatten)]

@@ -123,11 +123,7 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
 
 fn write(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Failure> {
     let name = file.display().to_string();
-    std::fs::write(file, captured(&ladder.steps)).map_err(|why| Failure::Unwritten {
-        what: name.clone(),
-        why: why.to_string(),
-        next: "choose a writable directory".to_owned(),
-    })?;
+    std::fs::write(file, captured(&ladder.steps)).map_err(|why| Failure::unwritten(file, why))?;
     session.print(&format!("{}\n", text::sanitise(&name)))
 }
 

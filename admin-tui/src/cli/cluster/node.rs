@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
-use serde_json::Value;
 use strowger_api::{Action, ops};
 
 use crate::cli::Session;
@@ -55,11 +54,8 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
         NodeVerb::Invite { ttl_s } => {
             let body = ops::Invite { ttl_s, node: None };
             let invitation = session.client.send(ops::node_invite().json(), &body)?;
-            match session.output {
-                // Print only the token, for use in `strowgerd join --token "$(…)"`.
-                Output::Table => session.print(&table_token(&invitation)),
-                Output::Json | Output::Csv => session.one(&shape::INVITATION, &invitation),
-            }
+            // Print only the token, for use in `strowgerd join --token "$(…)"`.
+            session.field(&shape::INVITATION, &invitation, "token")
         }
         NodeVerb::Drain { id, within_s } => {
             drain(session, &node_id(&id), Duration::from_secs(within_s))
@@ -114,14 +110,6 @@ fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
         node: id.to_owned(),
         force,
     })
-}
-
-fn table_token(invitation: &Value) -> String {
-    let token = invitation
-        .get("token")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    format!("{}\n", crate::text::sanitise(token))
 }
 
 /// Accepts `2` and `node_2` for the same node.

@@ -237,7 +237,7 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
         InteractionVerb::Problems(options) => listing::list_generic(
             session,
             (
-                ops::interaction_problems().param("limit", 1000),
+                ops::interaction_problems().param("limit", 1000).target(),
                 &shape::MESSAGE_PROBLEM,
             ),
             &options,
@@ -295,10 +295,7 @@ fn send_command(
 }
 
 fn changed(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
-    if session.output == Output::Table {
-        return session.print("done\n");
-    }
-    session.one(&shape::CONVERSATION, conversation)
+    session.summary(&shape::CONVERSATION, conversation, "done\n")
 }
 
 fn stored(session: &Session, message: Value) -> Result<Exit, Failure> {
@@ -458,17 +455,9 @@ fn transcript_entry(message: &ConversationMessage, zone: &jiff::tz::TimeZone) ->
 }
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
-    if yes
-        || (confirm::is_interactive()
-            && confirm::prompt_yes_no(&format!("Permanently delete {}?", text::sanitise(id)))?)
-    {
-        return changed(
-            session,
-            &session.client.call(ops::interaction_delete(id).json())?,
-        );
-    }
-    Err(Failure::usage(
-        "the deletion was not confirmed",
-        "add --yes",
-    ))
+    confirm::deletion(yes, &format!("Permanently delete {}?", text::sanitise(id)))?;
+    changed(
+        session,
+        &session.client.call(ops::interaction_delete(id).json())?,
+    )
 }

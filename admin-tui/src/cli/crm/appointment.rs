@@ -7,7 +7,7 @@ use crate::cli::Session;
 use crate::cli::listing::{TimeRange, warn_truncated};
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{self, shape};
+use crate::render::shape;
 
 /// Appointment subcommands.
 #[derive(Debug, clap::Subcommand)]
@@ -98,7 +98,7 @@ pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
                 .param("days", days)
                 .params(&[("from", from)]);
             let slots: Vec<Value> = client.call(request.json_items())?;
-            return session.print(&render::list(session.output, &shape::SLOT, &slots));
+            return session.rows(&shape::SLOT, &slots);
         }
         AppointmentVerb::Book {
             case,
@@ -152,7 +152,7 @@ fn list(session: &Session, filter: &AppointmentFilter) -> Result<Exit, Failure> 
     if after.is_some() {
         warn_truncated(session.output, filter.limit, "use --limit N for more");
     }
-    session.print(&render::list(session.output, &shape::APPOINTMENT, &rows))
+    session.rows(&shape::APPOINTMENT, &rows)
 }
 
 fn appointments_in(response: &Value) -> &[Value] {

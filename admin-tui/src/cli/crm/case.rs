@@ -5,7 +5,7 @@ use strowger_api::{CaseKind, CaseRequest, ops};
 
 use super::case_import::{self, CaseImportArgs};
 use super::export::{self, ExportArgs};
-use super::record::history;
+use super::record::{assignment, history};
 use crate::cli::call::cdr::resolve_time;
 use crate::cli::listing::{ListDisplayArgs, TimeRange, print_or_watch, warn_truncated};
 use crate::cli::{Session, command_id};
@@ -275,20 +275,9 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// A change such as `product=WM-7`.
-fn pair(change: &str) -> Result<(&str, &str), Failure> {
-    let pair = change.split_once('=').filter(|(key, _)| !key.is_empty());
-    pair.ok_or_else(|| {
-        Failure::usage(
-            format!("invalid assignment \"{change}\""),
-            "use KEY=VALUE, such as product=WM-7; KEY= clears a value",
-        )
-    })
-}
-
 fn edited(mut wish: CaseRequest, changes: &[String]) -> Result<CaseRequest, Failure> {
     for change in changes {
-        let (key, text) = pair(change)?;
+        let (key, text) = assignment(change, "product=WM-7")?;
         let own = match key {
             "subject" => &mut wish.subject,
             "state" => &mut wish.state,
@@ -322,7 +311,7 @@ fn open(session: &Session, asked: OpenArgs, wish: CaseRequest) -> Result<Exit, F
         ..wish
     };
     for field in &asked.fields {
-        let (key, text) = pair(field)?;
+        let (key, text) = assignment(field, "product=WM-7")?;
         wish.fields.insert(key.to_owned(), Some(text.to_owned()));
     }
     one(
@@ -427,22 +416,13 @@ fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Ex
         sheet.add(&flat(case))
     })?;
     sheet.finish()?;
-    export::print_summary(session, asked, count, &zone)
+    export::print_summary(session, &asked.file, count, &zone)
 }
 
 /// The columns of a file of cases: those of every case, then the fields of the kinds. Several kinds may have the same
 /// field.
 fn layout(kinds: &[CaseKind]) -> Layout {
-    let column = |heading: &str, width, field: String, kind| Column {
-        heading: heading.to_owned(),
-        width,
-        field,
-        kind,
-    };
-    let own = COLUMNS.into_iter();
-    let own =
-        own.map(|(heading, width, field, form)| column(heading, width, field.to_owned(), form));
-    let mut columns: Vec<Column> = own.collect();
+    let mut columns = Vec::from(COLUMNS.map(Column::new));
     for field in kinds.iter().flat_map(|kind| &kind.fields) {
         let name = place_of(&field.name);
         let form = match field.form.as_str() {
@@ -450,7 +430,7 @@ fn layout(kinds: &[CaseKind]) -> Layout {
             _ => Form::Lines,
         };
         if columns.iter().all(|one| one.field != name) {
-            columns.push(column(&field.title, 18, name, form));
+            columns.push(Column::new((&field.title, 18, &name, form)));
         }
     }
     Layout {
@@ -509,7 +489,7 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
             "overdue": row.overdue, "opened": row.opened, "closed": row.closed})
     });
     let rows: Vec<Value> = rows.collect();
-    session.print(&render::list(session.output, &shape::CASE_COUNT, &rows))
+    session.rows(&shape::CASE_COUNT, &rows)
 }
 
 fn kinds(session: &Session) -> Result<Exit, Failure> {
@@ -529,7 +509,7 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
             "steps": steps.join(", "), "fields": fields.join(", ")})
     });
     let rows: Vec<Value> = rows.collect();
-    session.print(&render::list(session.output, &shape::CASE_KIND, &rows))
+    session.rows(&shape::CASE_KIND, &rows)
 }
 
 #[cfg(test)]

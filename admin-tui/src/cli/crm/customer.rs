@@ -11,7 +11,7 @@ use super::export::{self, ExportArgs};
 use super::gdpr;
 use super::import::{self, ImportArgs};
 use super::merge::{self, MergeArgs};
-use super::record::{fetch_kind, history};
+use super::record::{assignment, fetch_kind, history};
 use super::segments::{format_profile, print_funnel};
 use crate::cli::listing::{PagedList, TimeRange, print_paged};
 use crate::cli::{Session, command_id};
@@ -372,12 +372,7 @@ fn edit(
         ..CustomerPatch::default()
     };
     for change in changes {
-        let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
-            return Err(Failure::usage(
-                format!("invalid assignment \"{change}\""),
-                "use KEY=VALUE, such as tier=vip; KEY= clears a value",
-            ));
-        };
+        let (key, text) = assignment(change, "tier=vip")?;
         patch.set(key, text);
     }
     let customer = if new {

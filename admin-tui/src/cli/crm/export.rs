@@ -2,7 +2,7 @@
 //! in a form that can be imported again.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
@@ -43,17 +43,17 @@ pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, F
         sheet.add(&flat(item))
     })?;
     sheet.finish()?;
-    print_summary(session, asked, count, &zone)
+    print_summary(session, &asked.file, count, &zone)
 }
 
 /// Says what was written.
 pub fn print_summary(
     session: &Session,
-    asked: &ExportArgs,
+    file: &Path,
     count: u64,
     zone: &TimeZone,
 ) -> Result<Exit, Failure> {
-    let file = asked.file.display().to_string();
+    let file = file.display().to_string();
     if session.output == Output::Table {
         return session.print(&format!(
             "exported {count} rows to {}\n",

@@ -162,7 +162,7 @@ pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     if session.output == Output::Table {
         return show(session, rows);
     }
-    session.print(&render::list(session.output, &shape::ERASURE, &rows))
+    session.rows(&shape::ERASURE, &rows)
 }
 
 fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {

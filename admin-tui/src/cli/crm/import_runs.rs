@@ -10,7 +10,7 @@ use crate::cli::confirm::{is_interactive, prompt_yes_no};
 use crate::cli::listing::{PagedList, print_paged};
 use crate::cli::table::{self, Retry};
 use crate::error::{Exit, Failure};
-use crate::render::{self, Output, shape};
+use crate::render::{Output, shape};
 use crate::text::sanitise;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -82,7 +82,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
             run.removed, run.restored, run.dnc_removed, run.spared
         ))?;
         if !spared.is_empty() {
-            session.print(&render::list(session.output, &shape::SPARED_ROW, &spared))?;
+            session.rows(&shape::SPARED_ROW, &spared)?;
         }
     } else {
         let mut result = json!(run);

@@ -167,7 +167,18 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
         json!({"name": kind.name, "title": kind.title, "fields": fields.join(", ")})
     });
     let rows: Vec<Value> = rows.collect();
-    session.print(&crate::render::list(session.output, &shape::KIND, &rows))
+    session.rows(&shape::KIND, &rows)
+}
+
+/// Splits `KEY=VALUE`; the usage error shows `example`.
+pub fn assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a str), Failure> {
+    let pair = change.split_once('=').filter(|(key, _)| !key.is_empty());
+    pair.ok_or_else(|| {
+        Failure::usage(
+            format!("invalid assignment \"{change}\""),
+            format!("use KEY=VALUE, such as {example}; KEY= clears a value"),
+        )
+    })
 }
 
 /// Changes a record, or makes it if it is not there.
@@ -183,12 +194,7 @@ fn set(
         ..RecordPatch::default()
     };
     for change in changes {
-        let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
-            return Err(Failure::usage(
-                format!("invalid assignment \"{change}\""),
-                "use KEY=VALUE, such as price=499; KEY= clears a value",
-            ));
-        };
+        let (key, text) = assignment(change, "price=499")?;
         let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
         match key {
             "customer" => patch.customer = Some(text.to_owned()),
@@ -296,7 +302,7 @@ pub fn history(
         Some(version) if is_one => session.one(&shape::VERSION, version),
         _ => {
             session.localise(&shape::VERSION, &mut rows);
-            session.print(&crate::render::list(session.output, &shape::VERSION, &rows))
+            session.rows(&shape::VERSION, &rows)
         }
     }
 }

@@ -59,11 +59,7 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
             let all = session.client.call(ops::segment_list().json())?;
             let values = all["values"].as_array();
             let values = values.map_or(&[][..], Vec::as_slice);
-            session.print(&render::list(
-                session.output,
-                &shape::CUSTOMER_VALUE,
-                values,
-            ))
+            session.rows(&shape::CUSTOMER_VALUE, values)
         }
         SegmentVerb::Try { what, client, show } => try_out(session, &what, client, show),
     }

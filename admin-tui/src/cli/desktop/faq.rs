@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use strowger_api::{Faq, ops};
 
 use crate::cli::Session;
-use crate::cli::crm::export::{ExportArgs, print_summary};
+use crate::cli::crm::export::print_summary;
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{self, shape};
+use crate::render::shape;
 use crate::sheet::{Column, Kind, Layout, Sheet};
 
 /// The columns of the file: the same that the site reads, and the count.
@@ -48,7 +48,7 @@ pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<E
                 }
             };
             let rows: Vec<Value> = found.iter().map(|one| json!(one)).collect();
-            session.print(&render::list(session.output, &shape::FAQ, &rows))
+            session.rows(&shape::FAQ, &rows)
         }
         FaqVerb::Export { file } => export(session, file, client.as_ref()),
     }
@@ -92,12 +92,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
         eprintln!("exporting only the shared entries; use --client for a client's");
     }
     let zone = session.zone();
-    let columns = COLUMNS.map(|(name, width, kind)| Column {
-        heading: name.to_owned(),
-        width,
-        field: name.to_owned(),
-        kind,
-    });
+    let columns = COLUMNS.map(|(name, width, kind)| Column::new((name, width, name, kind)));
     let layout = Layout {
         name: "Questions".to_owned(),
         columns: columns.into(),
@@ -108,11 +103,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
     }
     sheet.finish()?;
     let count = u64::try_from(all.len()).unwrap_or(u64::MAX);
-    let asked = ExportArgs {
-        file,
-        separator: None,
-    };
-    print_summary(session, &asked, count, &zone)
+    print_summary(session, &file, count, &zone)
 }
 
 /// Refuses a workbook: the site reads a text.

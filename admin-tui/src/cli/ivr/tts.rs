@@ -43,10 +43,7 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
         save(session, ops::tts_export().params(&query).target(), &file)?;
     }
     if let Some(at) = at {
-        session
-            .client
-            .send(ops::tts_play(), &TtsPreviewRequest { text, voice, at })?;
-        session.print("done\n")?;
+        session.submit(ops::tts_play(), &TtsPreviewRequest { text, voice, at })?;
     }
     Ok(Exit::Done)
 }
@@ -55,10 +52,6 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
 fn save(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
     let mut sound = Vec::new();
     session.client.download(path, &mut sound)?;
-    std::fs::write(file, &sound).map_err(|error| Failure::Unwritten {
-        what: file.display().to_string(),
-        why: error.to_string(),
-        next: "choose a writable directory".to_owned(),
-    })?;
+    std::fs::write(file, &sound).map_err(|error| Failure::unwritten(file, error))?;
     session.print(&format!("{}\n", file.display()))
 }

@@ -129,7 +129,7 @@ fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {
     let is_cut = filter.limit.is_none() && jobs.len() > limits::RECORDS_USUAL;
     jobs.truncate(jobs.len() - usize::from(is_cut));
     session.localise(&shape::JOB, &mut jobs);
-    let exit = session.print(&render::list(session.output, &shape::JOB, &jobs));
+    let exit = session.rows(&shape::JOB, &jobs);
     if is_cut {
         listing::warn_truncated(
             session.output,

@@ -1,4 +1,4 @@
-//! Operating a cluster: alarms, events and recovery.
+//! Operating a cluster: health checks, events, jobs and recovery.
 
 pub mod doctor;
 pub mod error_page;

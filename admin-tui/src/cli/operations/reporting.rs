@@ -6,7 +6,7 @@ use strowger_api::{ReportingRebuild, ops};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
-use crate::render::{self, shape};
+use crate::render::shape;
 
 /// Subcommands for the reporting database.
 #[derive(Debug, Subcommand)]
@@ -40,9 +40,5 @@ pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
     let copies: Vec<Value> = session
         .client
         .send(ops::reporting_rebuild().json_items(), &body)?;
-    session.print(&render::list(
-        session.output,
-        &shape::REPORTING_COPY,
-        &copies,
-    ))
+    session.rows(&shape::REPORTING_COPY, &copies)
 }

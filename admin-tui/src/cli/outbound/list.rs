@@ -208,10 +208,11 @@ fn recycle(
             shown["not_recycled"]
         );
     }
-    match session.output {
-        Output::Table => session.print(&format!("{} leads recycled\n", shown["recycled"])),
-        Output::Json | Output::Csv => session.one(&shape::LEAD_LIST, &shown),
-    }
+    session.summary(
+        &shape::LEAD_LIST,
+        &shown,
+        &format!("{} leads recycled\n", shown["recycled"]),
+    )
 }
 
 fn delete(
@@ -221,12 +222,7 @@ fn delete(
 ) -> Result<Exit, Failure> {
     let leads = session.client.call(ops::list_show(campaign, list))?.leads;
     let question = format!("Delete list {} with its {leads} leads?", sanitise(list));
-    if !(yes || confirm::is_interactive() && confirm::prompt_yes_no(&question)?) {
-        return Err(Failure::usage(
-            "the deletion was not confirmed",
-            "add --yes",
-        ));
-    }
+    confirm::deletion(yes, &question)?;
     let deleted = session
         .client
         .call(ops::list_delete(campaign, list).json())?;

@@ -13,12 +13,13 @@ use strowger_api::{
 use super::dnc_import;
 use super::lead_import::{self, ImportArgs};
 use crate::cli::Session;
+use crate::cli::crm::export::print_summary;
 use crate::cli::listing::{PagedList, TimeRange, print_paged, warn_truncated};
 use crate::cli::table::TableArgs;
 use crate::error::{Exit, Failure};
-use crate::render::{self, Output, shape};
+use crate::limits;
+use crate::render::{Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
-use crate::{limits, text};
 
 /// Verbs of tasks.
 #[derive(Debug, Subcommand)]
@@ -205,7 +206,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 Ok(())
             })?;
             session.localise(&shape::TASK, &mut tasks);
-            let exit = session.print(&render::list(session.output, &shape::TASK, &tasks));
+            let exit = session.rows(&shape::TASK, &tasks);
             if has_more {
                 warn_truncated(session.output, wanted.limit, "use --limit N for more");
             }
@@ -228,10 +229,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
             crate::cli::security::user::print_done(session, answer)
         }
         TaskVerb::Convert { id, undo } => {
-            session
-                .client
-                .send(ops::task_convert(&id), &TaskConversion { converted: !undo })?;
-            session.print("done\n")
+            session.submit(ops::task_convert(&id), &TaskConversion { converted: !undo })
         }
         TaskVerb::Drop { id, why } => {
             session
@@ -317,10 +315,7 @@ pub fn opt_out(
             };
             print_paged(session, list, &shape::OPT_OUT)
         }
-        OptOutVerb::Add { numbers, why } => {
-            session.client.send(add, &OptOutRequest { numbers, why })?;
-            session.print("done\n")
-        }
+        OptOutVerb::Add { numbers, why } => session.submit(add, &OptOutRequest { numbers, why }),
         OptOutVerb::Remove { number } => {
             session
                 .client
@@ -384,14 +379,7 @@ const COLUMNS: [(&str, u8, &str, Form); 16] = [
 /// Writes a row for each call, and one for each task without a call.
 fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exit, Failure> {
     let zone: TimeZone = session.zone();
-    let columns = COLUMNS
-        .into_iter()
-        .map(|(heading, width, field, kind)| Column {
-            heading: heading.to_owned(),
-            width,
-            field: field.to_owned(),
-            kind,
-        });
+    let columns = COLUMNS.into_iter().map(Column::new);
     let layout = Layout {
         name: "Calls".to_owned(),
         columns: columns.chain(response_columns(session, wanted)?).collect(),
@@ -417,16 +405,7 @@ fn export(session: &Session, file: &Path, wanted: &TaskFilterArgs) -> Result<Exi
         },
     )?;
     sheet.finish()?;
-    let name = file.display().to_string();
-    if session.output == Output::Table {
-        return session.print(&format!(
-            "exported {count} rows to {}\n",
-            text::sanitise(&name)
-        ));
-    }
-    let zone = zone.iana_name().unwrap_or("UTC");
-    let done = json!({ "file": name, "records": count, "timezone": zone });
-    session.one(&shape::EXPORTED, &done)
+    print_summary(session, file, count, &zone)
 }
 
 /// The columns that the selected campaign adds: variant, conversion, variables and survey answers.

@@ -5,7 +5,7 @@ use strowger_api::{NewBlock, ops};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
-use crate::render::{self, shape};
+use crate::render::shape;
 
 /// Verbs of the blocklist.
 #[derive(Debug, Subcommand)]
@@ -29,9 +29,5 @@ pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
         .send(ops::blocklist_add().json(), &NewBlock { callers, reason })?;
     let mut entries = added.as_array().cloned().unwrap_or_default();
     session.localise(&shape::BLOCKED_CALLER, &mut entries);
-    session.print(&render::list(
-        session.output,
-        &shape::BLOCKED_CALLER,
-        &entries,
-    ))
+    session.rows(&shape::BLOCKED_CALLER, &entries)
 }

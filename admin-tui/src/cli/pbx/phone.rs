@@ -60,10 +60,7 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
                 auto_answer,
             };
             let phone = session.client.send(ops::phone_add().json(), &wish)?;
-            match session.output {
-                Output::Table => session.print(&to_enter("the phone", &phone)),
-                Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
-            }
+            session.summary(&shape::PHONE, &phone, &to_enter("the phone", &phone))
         }
         PhoneVerb::Import(args) => import(session, &args),
     }

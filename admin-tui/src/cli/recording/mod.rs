@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{self, Output, shape};
+use crate::render::{self, shape};
 use crate::text::sanitise;
 
 /// Verbs of recordings.
@@ -136,14 +136,12 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
             export(session, &id, &file)
         }
         RecordingVerb::Play { id, at } => {
-            client.send(ops::recording_play(&id), &ops::PlaybackTarget { at })?;
-            session.print("done\n")
+            session.submit(ops::recording_play(&id), &ops::PlaybackTarget { at })
         }
         RecordingVerb::Link { id } => link(session, &id),
         RecordingVerb::Mark { id, mark, text } => {
             let wish = RecordingReviewRequest { mark, text };
-            client.send(ops::recording_mark(&id), &wish)?;
-            session.print("done\n")
+            session.submit(ops::recording_mark(&id), &wish)
         }
         RecordingVerb::Hold { id } => hold(session, &id, true),
         RecordingVerb::Release { id } => hold(session, &id, false),
@@ -151,9 +149,7 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
 }
 
 fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
-    let wish = LegalHoldRequest { on };
-    let held = session.client.send(ops::recording_hold(id), &wish);
-    held.and_then(|_| session.print("done\n"))
+    session.submit(ops::recording_hold(id), &LegalHoldRequest { on })
 }
 
 /// The part of the interface that gives the sound as the name of a file says.
@@ -176,11 +172,7 @@ pub(super) fn download_audio(
     wanted: &str,
     file: &Path,
 ) -> Result<Exit, Failure> {
-    let unwritten = |error: std::io::Error| Failure::Unwritten {
-        what: file.display().to_string(),
-        why: error.to_string(),
-        next: "choose a writable directory".to_owned(),
-    };
+    let unwritten = |error: std::io::Error| Failure::unwritten(file, error);
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
     let mut sound = std::fs::File::create(&part).map_err(unwritten)?;
@@ -215,14 +207,9 @@ pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, Strin
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
     let (url, expires_at) = create_recording_link(&session.client, id)?;
-    match session.output {
-        // Only the link, so that it can be copied.
-        Output::Table => session.print(&format!("{}\n", crate::text::sanitise(&url))),
-        Output::Json | Output::Csv => {
-            let link = json!({ "url": url, "expires_at": expires_at });
-            session.one(&shape::RECORDING_LINK, &link)
-        }
-    }
+    let link = json!({ "url": url, "expires_at": expires_at });
+    // Only the link, so that it can be copied.
+    session.field(&shape::RECORDING_LINK, &link, "url")
 }
 
 /// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,

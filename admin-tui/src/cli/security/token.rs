@@ -12,7 +12,7 @@ use crate::cli::Session;
 use crate::cli::call::cdr::resolve_time;
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{self, Output, shape};
+use crate::render::{Output, shape};
 
 /// Verbs of access tokens.
 #[derive(Debug, Subcommand)]
@@ -112,11 +112,8 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 auto_answer,
             };
             let made = session.client.send(ops::token_create().json(), &wish)?;
-            match session.output {
-                // Print only the token, so that it can be sent into a file.
-                Output::Table => session.print(&format!("{}\n", text_field(&made, "token"))),
-                Output::Json | Output::Csv => session.one(&shape::NEW_TOKEN, &made),
-            }
+            // Print only the token, so that it can be sent into a file.
+            session.field(&shape::NEW_TOKEN, &made, "token")
         }
         TokenVerb::RenewAdmin => renew(session),
     }
@@ -204,7 +201,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
             }
         }
     }
-    session.print(&render::list(session.output, &shape::AUDIT, &entries))
+    session.rows(&shape::AUDIT, &entries)
 }
 
 #[cfg(test)]

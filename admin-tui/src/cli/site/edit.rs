@@ -218,10 +218,7 @@ pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Resul
 }
 
 fn print_loan(session: &Session, queue: &Value) -> Result<Exit, Failure> {
-    if session.output == Output::Table {
-        return session.print("done\n");
-    }
-    session.one(&shape::QUEUE, queue)
+    session.summary(&shape::QUEUE, queue, "done\n")
 }
 
 fn change_membership(
@@ -330,7 +327,7 @@ pub(super) fn get(session: &Session, section: &str, name: Option<&str>) -> Resul
             rows.push(json!({ "name": object.name, "key": key, "value": setting_text(value) }));
         }
     }
-    session.print(&render::list(session.output, &SETTING, &rows))
+    session.rows(&SETTING, &rows)
 }
 
 #[cfg(test)]

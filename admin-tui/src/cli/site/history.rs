@@ -8,7 +8,7 @@ use strowger_api::{SiteVersion, ops};
 use crate::cli::Session;
 use crate::cli::listing::TimeRange;
 use crate::error::{Exit, Failure};
-use crate::render::{self, Output, shape};
+use crate::render::{Output, shape};
 use crate::text;
 
 /// Selects versions.
@@ -50,11 +50,7 @@ pub(super) fn run(session: &Session, args: &HistoryArgs) -> Result<Exit, Failure
         };
     }
     session.localise(&shape::SITE_VERSION, &mut versions);
-    session.print(&render::list(
-        session.output,
-        &shape::SITE_VERSION_CHANGE,
-        &versions,
-    ))?;
+    session.rows(&shape::SITE_VERSION_CHANGE, &versions)?;
     if let Some(oldest @ 2..) = versions
         .last()
         .and_then(|version| version["version"].as_u64())

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::edit::{self, ObjectVerb, objects_request, setting_text};
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
-use crate::render::{self, Output, Shape};
+use crate::render::{Output, Shape};
 
 const OBJECT: Shape = Shape {
     table: &[
@@ -75,7 +75,7 @@ pub(crate) fn run(
                 }
             }
             crate::cli::listing::sort_names(session.output, &OBJECT, &mut rows);
-            session.print(&render::list(session.output, &OBJECT, &rows))
+            session.rows(&OBJECT, &rows)
         }
     }
 }

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use strowger_api::{MEANINGS, OutcomeCount, ops};
 
 use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs, resolve_time};
-use crate::cli::listing::ListDisplayArgs;
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
@@ -190,13 +189,13 @@ pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
     // JSON has them with the other figures.
     if asked.outcomes && session.output != Output::Json {
         items = by_outcome(&items, session.output == Output::Table);
-        return session.print(&render::list(session.output, shape, &items));
+        return session.rows(shape, &items);
     }
     if asked.pauses && session.output != Output::Json {
         items = items.iter().flat_map(pauses).collect();
     }
     if session.output != Output::Table || asked.pauses || asked.ivr.is_some() {
-        return session.print(&render::list(session.output, shape, &items));
+        return session.rows(shape, &items);
     }
     match items.as_slice() {
         [one] if subject.name.is_some() && asked.by.is_none() => {
@@ -251,9 +250,9 @@ fn channels(session: &Session, asked: &StatsArgs, channel: Option<&str>) -> Resu
     session.localise(shape, &mut items);
     if asked.outcomes && session.output != Output::Json {
         let lines = by_outcome(&items, session.output == Output::Table);
-        return session.print(&render::list(session.output, &shape::OUTCOME_CALLS, &lines));
+        return session.rows(&shape::OUTCOME_CALLS, &lines);
     }
-    session.print(&render::list(session.output, shape, &items))
+    session.rows(shape, &items)
 }
 
 /// One line for each pause reason.
@@ -408,15 +407,13 @@ fn calls(
     // All intervals are the same one here: it begins where the figures begin.
     let time = |field: &str| items.iter().find_map(|one| one[field].as_str());
     let (Some(from), Some(to)) = (time("from_at"), time("to_at")) else {
-        return session.print(&render::list(session.output, &shape::CDR, &[]));
+        return session.rows(&shape::CDR, &[]);
     };
     (selection.from, selection.to) = (Some(from.to_owned()), Some(to.to_owned()));
     let wanted = ListArgs {
         selection,
         limit: Some(limits::FIGURE_CALLS_MAX),
-        before: None,
-        after: None,
-        order: ListDisplayArgs::default(),
+        ..ListArgs::default()
     };
     cdr::list(session, &wanted)
 }

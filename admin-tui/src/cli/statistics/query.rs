@@ -74,7 +74,7 @@ fn print_schema(session: &Session, table: Option<String>) -> Result<Exit, Failur
         .client
         .call(ops::sql_schema().params(&[("table", table)]).json())?;
     let columns: Vec<Value> = session.client.decode(&tables[0]["columns"])?;
-    session.print(&render::list(session.output, &shape::SQL_COLUMN, &columns))
+    session.rows(&shape::SQL_COLUMN, &columns)
 }
 
 /// Reads a file, or else stdin.

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use strowger_api::{Statement, StatementCharge, StatementFigure, ops};
 
 use crate::cli::call::cdr::{self, CdrFilterArgs, ListArgs};
-use crate::cli::listing::ListDisplayArgs;
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -96,9 +95,7 @@ fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
     let wanted = ListArgs {
         selection,
         limit: Some(limits::FIGURE_CALLS_MAX),
-        before: None,
-        after: None,
-        order: ListDisplayArgs::default(),
+        ..ListArgs::default()
     };
     cdr::list(session, &wanted)
 }

@@ -6,7 +6,6 @@ use strowger_api::ops;
 
 use super::Session;
 use super::call::cdr::{self, CdrFilterArgs, ListArgs};
-use super::listing::ListDisplayArgs;
 use super::site::edit;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -109,7 +108,7 @@ fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure>
         let drivers = drivers.collect::<Vec<_>>().join(", ");
         day["drivers"] = drivers.into();
     }
-    session.print(&render::list(session.output, &shape::TARGET_DAY, &days))
+    session.rows(&shape::TARGET_DAY, &days)
 }
 
 fn calls(
@@ -128,10 +127,8 @@ fn calls(
         session,
         &ListArgs {
             selection,
-            limit: None,
             before: asked.before,
-            after: None,
-            order: ListDisplayArgs::default(),
+            ..ListArgs::default()
         },
     )
 }

@@ -8,7 +8,7 @@ use super::training::AgentPeriod;
 use super::{Session, listing};
 use crate::error::{Exit, Failure};
 use crate::limits;
-use crate::render::{self, Output, shape};
+use crate::render::{Output, shape};
 use crate::text::sanitise;
 
 /// Verbs of transcripts.
@@ -74,11 +74,7 @@ fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
         Output::Json => session.one(&shape::TRANSCRIPT, &json!(transcript)),
         Output::Csv => {
             let rows: Vec<Value> = transcript.segments.iter().map(|one| json!(one)).collect();
-            session.print(&render::list(
-                session.output,
-                &shape::TRANSCRIPT_SEGMENT,
-                &rows,
-            ))
+            session.rows(&shape::TRANSCRIPT_SEGMENT, &rows)
         }
         Output::Table => {
             let status = match (transcript.state.as_str(), &transcript.error) {
@@ -144,5 +140,5 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
         );
     }
     session.localise(&shape::TRANSCRIPT, &mut rows);
-    session.print(&render::list(session.output, &shape::TRANSCRIPT, &rows))
+    session.rows(&shape::TRANSCRIPT, &rows)
 }

@@ -38,19 +38,16 @@ pub enum MailboxVerb {
 
 /// Runs a verb of mailboxes.
 pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
-    let client = &session.client;
     match verb {
         MailboxVerb::Play { id, at } => {
-            client.send(ops::mailbox_play(&id), &ops::PlaybackTarget { at })?;
-            session.print("done\n")
+            session.submit(ops::mailbox_play(&id), &ops::PlaybackTarget { at })
         }
         MailboxVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
             download_audio(session, ops::mailbox_export(&id).target(), &file)
         }
         MailboxVerb::Forward { id, to } => {
-            client.send(ops::mailbox_forward(&id), &ForwardVoicemail { to })?;
-            session.print("done\n")
+            session.submit(ops::mailbox_forward(&id), &ForwardVoicemail { to })
         }
     }
 }

@@ -164,9 +164,5 @@ fn write(
     let written = document
         .html()
         .and_then(|html| std::fs::write(file, html).map_err(|error| error.to_string()));
-    written.map_err(|why| Failure::Unwritten {
-        what: file.display().to_string(),
-        why,
-        next: "choose a writable directory".to_owned(),
-    })
+    written.map_err(|why| Failure::unwritten(file, why))
 }
