@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::{CallId, TenantKey};
-use strowger_model::ports::{EntryMeta, Row, Rows, RowsRead, Table};
+use strowger_model::ports::{EntryMeta, NoRows, Rows};
 use strowger_model::statistics::tally::{StatsCounters, Subject};
 use strowger_model::time::TimeMs;
 
@@ -65,22 +65,4 @@ impl Engine {
         }
         done
     }
-}
-
-struct NoRows;
-
-impl RowsRead for NoRows {
-    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
-        None
-    }
-
-    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
-        Vec::new()
-    }
-}
-
-impl Rows for NoRows {
-    fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
-
-    fn delete(&mut self, _: Table, _: &[u8]) {}
 }

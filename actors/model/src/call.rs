@@ -655,6 +655,22 @@ impl CallRow {
         self.legs.first()
     }
 
+    /// Requests that the first leg be answered.
+    pub fn answer_first_leg(&mut self) {
+        if let Some(first) = self.legs.first_mut() {
+            first.want = DesiredLegState::Answer;
+        }
+    }
+
+    /// True if the party in this role is an extension or an agent, not a trunk or a supervisor.
+    pub fn is_extension_or_agent(&self, role: &LegRole) -> bool {
+        match role {
+            LegRole::Caller => self.from.extension.is_some(),
+            LegRole::Extension(_) | LegRole::Agent(_) => true,
+            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+        }
+    }
+
     /// The legs whose far ends talk with each other; none while the call waits, rings or is held for a
     /// question.
     pub fn connected_legs(&self) -> impl Iterator<Item = &LegRow> {

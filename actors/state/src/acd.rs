@@ -14,6 +14,7 @@ pub mod treatment;
 use std::collections::BTreeSet;
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
+use strowger_model::acd::agent::AgentRow;
 use strowger_model::acd::shift::ShiftRow;
 use strowger_model::call::reconcile::CallObserved;
 use strowger_model::call::stage::Stage;
@@ -53,9 +54,20 @@ impl State {
         (!is_possible).then_some("route")
     }
 
+    /// An agent's row, or the rejection for an unknown agent.
+    pub fn known_agent(&self, key: &TenantKey<AgentId>) -> Result<&AgentRow, Rejection> {
+        self.agents.get(key).ok_or_else(|| unknown_agent(key))
+    }
+
+    /// The extension at which an agent is seated.
+    pub fn agent_station(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<Extension>> {
+        let extension = self.agents.get(key)?.extension.clone()?;
+        Some((key.0.clone(), extension))
+    }
+
     /// Refuses an action of an agent who is not signed in.
     pub fn check_signed_in(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        let agent = self.known_agent(key)?;
         if !agent.signed_in {
             return Err(Rejection::Conflict(format!(
                 "agent {} is signed out",

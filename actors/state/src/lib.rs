@@ -419,6 +419,12 @@ impl State {
         self.sites.get(tenant).map(|row| &row.site)
     }
 
+    /// The sites of all tenants, for use after the borrow of the state has ended.
+    pub fn all_sites(&self) -> Vec<Arc<Site>> {
+        let rows = self.sites.values();
+        rows.map(|row| Arc::clone(&row.site)).collect()
+    }
+
     /// The blobs that every node and every backup needs.
     pub fn needed_blobs(&self) -> BTreeSet<BlobId> {
         let of_sites = self
@@ -433,6 +439,15 @@ impl State {
     /// The node that holds a service address.
     pub fn holder(&self, address: IpAddr) -> Option<NodeId> {
         self.addresses.get(&address).and_then(|row| row.holder)
+    }
+
+    /// The service addresses that a node holds, then its `own` address.
+    pub fn listen_addresses(&self, node: NodeId, own: IpAddr) -> impl Iterator<Item = IpAddr> {
+        let rows = self.addresses.values();
+        let held = rows.filter(move |row| row.holder == Some(node));
+        // In the demo, node addresses are service addresses too.
+        let own = (!self.addresses.contains_key(&own)).then_some(own);
+        held.map(|row| row.address).chain(own)
     }
 
     /// When the next deadline is due.

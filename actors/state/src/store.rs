@@ -162,6 +162,16 @@ impl Writer<'_> {
         self.rows.put(table, key, value);
     }
 
+    /// Replaces a row's `old` index keys with `new`, writing only the difference.
+    pub fn update_index(&mut self, table: Table, old: &[Vec<u8>], new: &[Vec<u8>]) {
+        for key in old.iter().filter(|key| !new.contains(key)) {
+            self.delete(table, key);
+        }
+        for key in new.iter().filter(|key| !old.contains(key)) {
+            self.put_bytes(table, key, Vec::new());
+        }
+    }
+
     /// The row at `key`, what this entry wrote included.
     pub fn read<T: DeserializeOwned>(&self, table: Table, key: &[u8]) -> Option<T> {
         decode_row(&self.rows.get(table, key)?)

@@ -293,6 +293,26 @@ pub trait RowsRead {
     }
 }
 
+/// An empty store that discards writes.
+#[derive(Debug)]
+pub struct NoRows;
+
+impl RowsRead for NoRows {
+    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
+        Vec::new()
+    }
+}
+
+impl Rows for NoRows {
+    fn put(&mut self, _: Table, _: &[u8], _: Vec<u8>) {}
+
+    fn delete(&mut self, _: Table, _: &[u8]) {}
+}
+
 /// The rows as `apply` sees them: committed rows under the writes of this batch.
 pub trait Rows: RowsRead {
     /// Sets the value at `key`.

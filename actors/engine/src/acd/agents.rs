@@ -213,11 +213,7 @@ impl Engine {
         by_ms: u64,
     ) -> Result<(), Rejection> {
         let latest = self.state.meta.now.plus(limits::WRAP_MAX_MS);
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         let AgentActivity::WrapUp(until) = agent.activity else {
             let what = format!("agent {} is not in wrap-up", key.1);
             return Err(Rejection::Conflict(what));
@@ -300,12 +296,7 @@ impl Engine {
 
     /// Refuses an action on a call that does not wait in a queue.
     pub(crate) fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
-        let row = self
-            .state
-            .calls
-            .get(&call)
-            .filter(|row| row.tenant == *tenant);
-        let row = row.ok_or_else(|| Rejection::NotFound(call.to_string()))?;
+        let row = self.state.calls.of_tenant(tenant, call)?;
         if row.visit.is_none() || !row.is_waiting() {
             return Err(Rejection::Conflict(format!("{call} does not wait")));
         }
@@ -426,31 +417,20 @@ impl Engine {
     }
 
     pub(crate) fn claim_agent_station(&mut self, key: &TenantKey<AgentId>) {
-        let Some(extension) = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.extension.clone())
-        else {
+        let Some(station) = self.state.agent_station(key) else {
             return;
         };
         self.state
             .stations
-            .entry((key.0.clone(), extension))
+            .entry(station)
             .or_default()
             .insert(key.1.clone());
     }
 
     pub(crate) fn leave_station(&mut self, key: &TenantKey<AgentId>) {
-        let Some(extension) = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.extension.clone())
-        else {
+        let Some(station) = self.state.agent_station(key) else {
             return;
         };
-        let station = (key.0.clone(), extension);
         self.wake_watchers(&station);
         if let Some(agents) = self.state.stations.get_mut(&station) {
             agents.remove(&key.1);

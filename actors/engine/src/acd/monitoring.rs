@@ -34,12 +34,7 @@ impl Engine {
         at: Extension,
         (mode, whisper_to): (MonitorMode, Option<LegId>),
     ) -> Result<(), Rejection> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         let token = self.author_token();
         let queues = token.map(|row| row.spec.queues.clone()).unwrap_or_default();
         let token = token.map(|row| row.id);

@@ -168,12 +168,7 @@ impl Engine {
     /// Where an agent is rung: the phones of the station or else the fixed device, and the further
     /// devices.
     pub(crate) fn agent_targets(&self, key: &TenantKey<AgentId>) -> Vec<LegTarget> {
-        let station = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.extension.clone());
-        let station = station.map(|extension| (key.0.clone(), extension));
+        let station = self.state.agent_station(key);
         let station = station.filter(|station| !self.is_station_unreachable(station));
         let seated = station.map(|station| self.extension_targets(&station));
         let mut targets = seated.unwrap_or_default();

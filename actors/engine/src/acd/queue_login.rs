@@ -99,11 +99,7 @@ impl Engine {
         queue: &QueueName,
         login: QueueLogin,
     ) -> Result<(), Rejection> {
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
         let (is_signed_in, needs_loan) =
             (agent.signed_in, !agent.queues(spec).any(|own| own == queue));

@@ -105,13 +105,8 @@ impl Engine {
 
     /// True if an agent is on a campaign call other than `id`, which leaves the agent's activity idle.
     pub(crate) fn has_other_campaign_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
-        let extension = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.extension.clone());
-        let calls =
-            extension.and_then(|extension| self.state.occupied.get(&(key.0.clone(), extension)));
+        let station = self.state.agent_station(key);
+        let calls = station.and_then(|station| self.state.occupied.get(&station));
         let others = calls.into_iter().flatten().filter(|other| **other != id);
         others
             .filter_map(|other| self.state.calls.get(other)?.task.as_ref())

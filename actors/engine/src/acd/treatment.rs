@@ -20,11 +20,7 @@ impl Engine {
 
     /// Takes back the offers of a caller who leaves the queue.
     pub(crate) fn cancel_offers(&mut self, id: CallId) {
-        let visit = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let visit = self.state.calls.visit(id);
         let offers = visit.into_iter().flat_map(|visit| &visit.offers);
         let offered: Vec<AgentId> = offers.map(|offer| offer.agent.clone()).collect();
         for agent in &offered {

@@ -10,7 +10,6 @@ use strowger_model::call::{CallRow, Caller, Cause, LegRow};
 use strowger_model::command::{Action, Rejection, Reply};
 use strowger_model::ids::{CallId, ClientName, Extension, LegId, TenantId};
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 use strowger_model::pbx::transfer::TransferProgress;
 use strowger_model::ports::Rows;
 
@@ -65,13 +64,7 @@ impl Engine {
         (to, asks): (String, TransferMode),
         by: Option<&Extension>,
     ) -> Result<(), Rejection> {
-        // The answer is the same as for a call that never existed.
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         let leg = self.passes_on(call, by);
         if by.is_none()
             && matches!(asks, TransferMode::Nobody)
@@ -165,12 +158,7 @@ impl Engine {
 
     /// The leg of the party that asks a third one in this call, and has dialled its number.
     fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Rejection> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         let asks = call
             .consulting_leg()
             .filter(|leg| !call.is_dialling_consult(*leg));
@@ -228,12 +216,7 @@ impl Engine {
                 .then_some(())
                 .ok_or(Rejection::Conflict(what));
         };
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         if let Some(room) = call.dial_in_instructions() {
             // Its PIN, its tones and its limit hold for everybody.
             return Err(Rejection::Conflict(format!("{id} is in {room}")));
@@ -298,12 +281,7 @@ impl Engine {
         let result = permitted.and(offered);
         let result = result.and_then(|()| self.act_inner(tenant, client.as_ref(), action));
         if !id.is_empty() {
-            let (word, error) = match &result {
-                Ok(()) => ("done", None),
-                Err(refusal) => ("refused", Some(refusal.to_string())),
-            };
-            let fields = [("outcome", word.into()), ("error", Value::from(error))];
-            self.event("command.outcome", id, fields);
+            self.record_command_outcome(&id, result.as_ref().err());
         }
         match result {
             Ok(()) => Reply::Done,

@@ -62,12 +62,7 @@ impl Engine {
     /// Disconnects the legs whose confirmation has timed out.
     pub(crate) fn confirmations_due(&mut self, id: CallId) {
         let is_due = |at| self.state.meta.now.since(at) >= limits::CONFIRM_ANSWER_MS;
-        let legs = self
-            .state
-            .calls
-            .get(&id)
-            .into_iter()
-            .flat_map(|call| &call.legs);
+        let legs = self.state.calls.legs(id);
         let due: Vec<LegId> = legs
             .filter(|leg| leg.is_confirming() && leg.connected_at().is_some_and(is_due))
             .map(|leg| leg.id)

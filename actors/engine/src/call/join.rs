@@ -177,12 +177,7 @@ impl Engine {
             });
         }
         self.bring_together((other.call, two), (id, one));
-        if let Some(leg) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg))
-        {
+        if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.want = DesiredLegState::Answer;
         }
         self.state

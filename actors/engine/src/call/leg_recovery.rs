@@ -48,12 +48,7 @@ impl Engine {
     /// Ends the legs whose grace period is over.
     pub(super) fn leg_recoveries_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
-        let legs = self
-            .state
-            .calls
-            .get(&id)
-            .into_iter()
-            .flat_map(|call| &call.legs);
+        let legs = self.state.calls.legs(id);
         let due = legs.filter(|leg| leg.is_recovering() && leg.recovery_until <= Some(now));
         let due: Vec<LegId> = due.map(|leg| leg.id).collect();
         for leg in due {

@@ -18,11 +18,7 @@ impl Engine {
     /// Notes the recording policy of the route or ring group that led to a leg.
     pub(crate) fn add_leg_record_rule(&mut self, id: CallId, leg: LegId, rule: Option<RecordRule>) {
         if rule.is_some()
-            && let Some(leg) = self
-                .state
-                .calls
-                .get_mut(&id)
-                .and_then(|call| call.leg_mut(leg))
+            && let Some(leg) = self.state.calls.leg_mut(id, leg)
         {
             leg.record = leg.record.max(rule);
         }
@@ -95,12 +91,7 @@ impl Engine {
     }
 
     pub(crate) fn mark_ending(&mut self, id: CallId, leg: LegId, cause: Cause) {
-        if let Some(leg) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg))
-        {
+        if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.want = DesiredLegState::End(cause);
         }
     }
@@ -122,11 +113,7 @@ impl Engine {
     /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would
     /// hear nothing otherwise.
     pub(crate) fn release_command_hold(&mut self, id: CallId, leg: LegId) {
-        let row = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg));
+        let row = self.state.calls.leg_mut(id, leg);
         let Some(row) = row.filter(|row| row.held_here) else {
             return;
         };
@@ -137,8 +124,7 @@ impl Engine {
 
     /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
     pub(crate) fn cancel_conference_invites(&mut self, id: CallId) {
-        let call = self.state.calls.get_mut(&id);
-        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| is_conference_invite(leg)) {
             leg.want = DesiredLegState::End(Cause::CANCELLED);
         }

@@ -377,11 +377,7 @@ impl Engine {
 
     /// Notes how the sound of a leg arrived, for the record.
     fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
-        let leg = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg));
+        let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|_| quality.is_some()) {
             leg.quality = quality;
         }

@@ -3,7 +3,6 @@
 //! A client's period is never longer than the tenant's, so the tenant's sweep need not know about clients.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use strowger_model::call::cdr::CdrRow;
@@ -27,12 +26,7 @@ type Client<'c> = (&'c TenantId, &'c ClientName);
 impl Engine {
     /// Deletes expired rows and updates the storage alerts. Returns true if a backlog remains.
     pub(crate) fn sweep_clients(&mut self, rows: &mut dyn Rows) -> bool {
-        let sites: Vec<_> = self
-            .state
-            .sites
-            .values()
-            .map(|row| Arc::clone(&row.site))
-            .collect();
+        let sites = self.state.all_sites();
         let (mut backlogs, mut alerts) = (0, BTreeMap::new());
         for site in &sites {
             for (name, spec) in site

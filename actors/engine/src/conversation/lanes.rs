@@ -55,12 +55,7 @@ impl Engine {
     /// Rebuilds the lanes after a change of the site or a loan, and has every open conversation reviewed.
     pub(crate) fn rebuild_lanes(&mut self) {
         self.state.conversation_index = self.derived_conversation_index();
-        self.mark_lanes_dirty();
-        self.state
-            .batch
-            .conversations
-            .review
-            .extend(self.state.conversations.keys());
+        self.review_all_lanes();
     }
 
     /// Like `State::rebuild_lanes` for a site with the same pools.
@@ -73,12 +68,13 @@ impl Engine {
             }
         }
         self.state.conversation_index.lanes = lanes;
+        self.review_all_lanes();
+    }
+
+    fn review_all_lanes(&mut self) {
         self.mark_lanes_dirty();
-        self.state
-            .batch
-            .conversations
-            .review
-            .extend(self.state.conversations.keys());
+        let review = &mut self.state.batch.conversations.review;
+        review.extend(self.state.conversations.keys());
     }
 
     pub(crate) fn mark_lanes_dirty(&mut self) {

@@ -11,7 +11,6 @@ use strowger_model::ids::{AgentId, CaseId, TenantId, TenantKey};
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::Rows;
-use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;
 use crate::crm::customers::set_call_customer;
@@ -26,11 +25,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         self.check_signed_in(key)?;
         let (tenant, agent) = key;
-        let row = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let row = self.state.known_agent(key)?;
         let answers = !row.seated_by_other;
         let extension = row.extension.clone().ok_or_else(|| {
             let what = format!("agent {agent} works at no extension, which is needed to call");

@@ -12,7 +12,7 @@ use strowger_model::crm::case::{ActionResult, ActionRun, Case, CaseAction, CaseE
 use strowger_model::ids::{CaseId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::operations::job::{Job, JobChange, JobRow, JobState, JobStatus, QueueId};
+use strowger_model::operations::job::{Job, JobChange, JobState, JobStatus, QueueId};
 use strowger_model::ports::Rows;
 
 use crate::Engine;
@@ -90,14 +90,7 @@ impl Engine {
             self.set_job_status(rows, &queue, JobStatus::new(job, JobState::Unknown, reason));
         } else if action.effect.is_remote() && !is_foreign {
             let row = self.job_row(rows, &queue, JobStatus::new(job, JobState::Pending, ""));
-            self.store_job(
-                rows,
-                &JobRow {
-                    is_detached: true,
-                    ..row
-                },
-            );
-            self.job_queue(&queue).queued_index = self.state.meta.index;
+            self.enqueue_detached_job(rows, &queue, row);
         } else if let Err(error) =
             self.finish_case_action(rows, &case, (action, &job.item), Variables::new())
         {

@@ -4,7 +4,6 @@
 //! nothing. Invariants: each case has the rows that [`index_rows`] names, and the sum of its kind counts it; a
 //! deadline stands at the first date of each kind.
 
-use strowger_model::call::cdr::read_cdr;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
     Case, CaseChange, CaseContent, CaseEdit, CaseList, CaseNote, CaseOwner, CaseProgress,
@@ -521,9 +520,7 @@ impl Engine {
                 is_proven: call.from.is_authenticated(),
             });
         }
-        let mut new = self.state.batch.cdrs.iter();
-        let record = new.find(|cdr| cdr.call == id).cloned();
-        let record = record.or_else(|| read_cdr(rows, id));
+        let record = self.ended_call_cdr(rows, id);
         let record = record.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = record.customer;
         Ok(CaseCallContext {
@@ -678,12 +675,7 @@ impl Engine {
         let old = before.map(index_rows).unwrap_or_default();
         let new = after.map(index_rows).unwrap_or_default();
         let mut writer = self.writer(rows);
-        for key in old.iter().filter(|key| !new.contains(key)) {
-            writer.delete(Table::CaseIndex, key);
-        }
-        for key in new.iter().filter(|key| !old.contains(key)) {
-            writer.put_bytes(Table::CaseIndex, key, Vec::new());
-        }
+        writer.update_index(Table::CaseIndex, &old, &new);
         let key = case_key(&one.tenant, one.id);
         match after {
             Some(after) => writer.put(Table::Case, &key, after),

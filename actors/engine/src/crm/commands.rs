@@ -10,6 +10,17 @@ use crate::outbound::call_list::AddedTask;
 use crate::outbound::dialer::TaskRequest;
 
 impl Engine {
+    pub(crate) fn record_command_outcome(&mut self, id: &str, rejection: Option<&Rejection>) {
+        let outcome = if rejection.is_some() {
+            "refused"
+        } else {
+            "done"
+        };
+        let error = rejection.map(ToString::to_string);
+        let fields = [("outcome", outcome.into()), ("error", Value::from(error))];
+        self.event("command.outcome", id, fields);
+    }
+
     /// Carries out a change of customers, records or cases and reports its outcome.
     pub(crate) fn change_crm(
         &mut self,
@@ -29,12 +40,7 @@ impl Engine {
         }
         let result = self.execute_crm_change(rows, tenant, change);
         if !id.is_empty() && result != Ok(Reply::More) {
-            let (word, error) = match &result {
-                Ok(_) => ("done", None),
-                Err(refusal) => ("refused", Some(refusal.to_string())),
-            };
-            let fields = [("outcome", word.into()), ("error", Value::from(error))];
-            self.event("command.outcome", id, fields);
+            self.record_command_outcome(&id, result.as_ref().err());
         }
         result.unwrap_or_else(Reply::Refused)
     }

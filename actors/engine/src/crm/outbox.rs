@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
-use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::{WriteBack, keys};
 use strowger_model::ids::{CallId, CrmName, TenantId};
@@ -47,8 +47,7 @@ impl Engine {
         if goes_on || self.state.agents.values().any(wraps_up) {
             return;
         }
-        let new = self.state.batch.cdrs.iter().find(|cdr| cdr.call == call);
-        let Some(cdr) = new.cloned().or_else(|| read_cdr(&*rows, call)) else {
+        let Some(cdr) = self.ended_call_cdr(&*rows, call) else {
             return;
         };
         let Some(site) = self.site(&cdr.tenant) else {

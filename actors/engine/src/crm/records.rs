@@ -195,12 +195,7 @@ impl Engine {
         let old = known.map(index_rows).unwrap_or_default();
         let new = index_rows(&record);
         let mut writer = self.writer(rows);
-        for key in old.iter().filter(|key| !new.contains(key)) {
-            writer.delete(Table::RecordByCustomer, key);
-        }
-        for key in new.iter().filter(|key| !old.contains(key)) {
-            writer.put_bytes(Table::RecordByCustomer, key, Vec::new());
-        }
+        writer.update_index(Table::RecordByCustomer, &old, &new);
         writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
         self.journal_import_change(|| ImportedChange::for_record(known, &record));
         let before = known.and_then(|known| known.content.customer.as_ref());

@@ -27,13 +27,7 @@ impl Engine {
         id: CallId,
         agent: Option<&AgentId>,
     ) -> Result<(&CallRow, Option<&AgentRow>), Rejection> {
-        // The answer is the same as for a call that never existed.
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         let Some(agent) = agent else {
             return Ok((call, None));
         };
@@ -126,11 +120,7 @@ impl Engine {
         let (call, row) = self.call_and_agent(tenant, id, agent)?;
         let is_meant = |leg: &&LegRow| match row {
             Some(row) => self.is_agent_leg(call, leg, row),
-            None => match &leg.role {
-                LegRole::Agent(_) | LegRole::Extension(_) => true,
-                LegRole::Caller => call.from.extension.is_some(),
-                LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-            },
+            None => call.is_extension_or_agent(&leg.role),
         };
         let leg = call
             .connected_legs()
@@ -168,12 +158,7 @@ impl Engine {
             return Err(Rejection::Conflict(what.to_owned()));
         }
         let leg = holds.id;
-        let row = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg));
-        if let Some(row) = row {
+        if let Some(row) = self.state.calls.leg_mut(id, leg) {
             (row.held, row.held_here) = (on, on);
         }
         self.hold_updated(id, leg, self.state.meta.now, true);
@@ -316,15 +301,7 @@ impl Engine {
     }
 
     pub(crate) fn hang_up(&mut self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
-        // The answer is the same as for a call that never existed.
-        let Some(row) = self
-            .state
-            .calls
-            .get(&call)
-            .filter(|row| row.tenant == *tenant)
-        else {
-            return Err(Rejection::NotFound(call.to_string()));
-        };
+        let row = self.state.calls.of_tenant(tenant, call)?;
         let has_bot_spoken = self.has_level(3)
             && row
                 .bot_session()

@@ -42,11 +42,7 @@ impl Engine {
 
     /// Somebody looks after an agent who has called for help, or the agent needs none any more.
     pub(crate) fn clear_help_request(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         if agent.workplace.help.is_none() {
             return Ok(());
         }

@@ -25,7 +25,6 @@ use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{ClientSpec, OutcomeRule};
 use strowger_state::State;
-use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;
 
@@ -208,11 +207,7 @@ impl Engine {
     pub(crate) fn end_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_can_end_wrap_up(key)?;
         let now = self.state.meta.now;
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         if !matches!(agent.activity, AgentActivity::WrapUp(_)) {
             return Ok(());
         }
@@ -437,11 +432,7 @@ impl Engine {
             Some(own) => vec![own],
             None => self.state.agents.iter().filter_map(of_call).collect(),
         };
-        let live = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let live = self.state.calls.visit(id);
         let last = talked.first().and_then(|key| self.state.agents.get(key));
         let last = last.and_then(|agent| agent.workplace.last.as_ref());
         let queue = live.map(|visit| &visit.queue);
@@ -494,11 +485,7 @@ impl Engine {
         let (client, outcome) = self
             .outcome_at(key, place)
             .ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         let call = match &agent.activity {
             AgentActivity::Talking(call) => Some(*call),
             AgentActivity::Idle | AgentActivity::Offered(_) | AgentActivity::WrapUp(_) => {

@@ -20,6 +20,18 @@ use super::jobs::queues_on_disk;
 use crate::Engine;
 
 impl Engine {
+    /// Queues a job that has left its source, so that only `row` remembers it.
+    pub(crate) fn enqueue_detached_job(
+        &mut self,
+        rows: &mut dyn Rows,
+        queue: &QueueId,
+        mut row: JobRow,
+    ) {
+        row.is_detached = true;
+        self.store_job(rows, &row);
+        self.job_queue(queue).queued_index = self.state.meta.index;
+    }
+
     /// Expires rows, and closes jobs that can no longer run. True if more work is left.
     pub(crate) fn sweep_jobs(&mut self, rows: &mut dyn Rows) -> bool {
         let Some(site) = self
@@ -114,14 +126,7 @@ impl Engine {
                 let row = queue.row(&*rows, &job.item).unwrap_or_else(|| {
                     self.job_row(rows, &queue, JobStatus::new(job, JobState::Pending, ""))
                 });
-                self.store_job(
-                    rows,
-                    &JobRow {
-                        is_detached: true,
-                        ..row
-                    },
-                );
-                self.job_queue(&queue).queued_index = self.state.meta.index;
+                self.enqueue_detached_job(rows, &queue, row);
             }
         }
         Some(())

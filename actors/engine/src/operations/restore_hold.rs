@@ -40,12 +40,7 @@ impl Engine {
         } = std::mem::take(&mut self.state.meta.restore_hold);
         let mut has_mail = !self.state.fax_mail.is_empty()
             || self.state.messages.values().any(|row| row.is_to_mail);
-        let sites: Vec<_> = self
-            .state
-            .sites
-            .values()
-            .map(|row| row.site.clone())
-            .collect();
+        let sites = self.state.all_sites();
         for site in &sites {
             let tenant = &site.tenant;
             for name in site.records.campaigns.keys() {

@@ -495,12 +495,7 @@ impl Engine {
         let old = before.map_or_else(Vec::new, keys::index_rows);
         let new = keys::index_rows(task);
         let mut writer = self.writer(rows);
-        for key in old.iter().filter(|key| !new.contains(key)) {
-            writer.delete(Table::TaskIndex, key);
-        }
-        for key in new.iter().filter(|key| !old.contains(key)) {
-            writer.put_bytes(Table::TaskIndex, key, Vec::new());
-        }
+        writer.update_index(Table::TaskIndex, &old, &new);
         writer.put(Table::Task, &keys::task(&task.tenant, task.id), task);
     }
 

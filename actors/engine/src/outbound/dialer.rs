@@ -21,7 +21,6 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::Role;
 use strowger_model::site::{DiallingMode, Site};
 use strowger_state::outbound::dialer::Taker;
-use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;
 use crate::breaker::admission::DialTarget;
@@ -52,11 +51,7 @@ impl Engine {
     ) -> Result<Reply, Rejection> {
         let is_paced = request == TaskRequest::Paced;
         let taker = self.task_taker(key, None)?;
-        let agent = self
-            .state
-            .agents
-            .get(key)
-            .ok_or_else(|| unknown_agent(key))?;
+        let agent = self.state.known_agent(key)?;
         if is_paced && agent.activity != AgentActivity::Idle {
             return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
         }

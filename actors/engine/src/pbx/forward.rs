@@ -149,8 +149,7 @@ impl Engine {
 
     /// The phones that ring for a call are to stop: it goes elsewhere.
     pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
-        let call = self.state.calls.get_mut(&id);
-        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| is_ringing_leg(leg)) {
             leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }
@@ -186,12 +185,7 @@ impl Engine {
 
     /// Notes on a leg which extension sent the call there.
     pub(crate) fn mark_forwarded(&mut self, id: CallId, leg: LegId, forwarded: ForwardInfo) {
-        if let Some(leg) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg))
-        {
+        if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.forwarded = Some(forwarded);
         }
     }

@@ -60,8 +60,7 @@ impl Engine {
 
     /// The phones of this party are to stop ringing, for this reason.
     fn stop_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
-        let call = self.state.calls.get_mut(&id);
-        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| is_ringing_leg(leg) && leg.role == *role) {
             leg.want = DesiredLegState::End(cause);
         }

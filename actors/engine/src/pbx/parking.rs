@@ -37,9 +37,7 @@ impl Engine {
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::ringing(until);
-            if let Some(caller) = call.legs.first_mut() {
-                caller.want = DesiredLegState::Answer;
-            }
+            call.answer_first_leg();
         }
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -207,12 +207,7 @@ impl Engine {
             read_review(&*rows, row.id).map_or_else(Vec::new, |old| old.index_keys().to_vec());
         let new = row.index_keys();
         let mut writer = self.writer(rows);
-        for key in old.iter().filter(|key| !new.contains(key)) {
-            writer.delete(Table::ReviewIndex, key);
-        }
-        for key in new.iter().filter(|key| !old.contains(key)) {
-            writer.put_bytes(Table::ReviewIndex, key, Vec::new());
-        }
+        writer.update_index(Table::ReviewIndex, &old, &new);
         writer.put(Table::Review, &review_key(row.id), row);
     }
 

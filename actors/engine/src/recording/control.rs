@@ -131,12 +131,7 @@ impl Engine {
         id: CallId,
         on: bool,
     ) -> Result<(), Rejection> {
-        let call = self
-            .state
-            .calls
-            .get(&id)
-            .filter(|call| call.tenant == *tenant);
-        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let call = self.state.calls.of_tenant(tenant, id)?;
         let has_begun = call.recording.id.is_some();
         let can_begin = call.is_recordable() || has_begun;
         let rule = self.recording_policy(call);

@@ -8,11 +8,7 @@ use crate::Engine;
 impl Engine {
     /// Notes how the sound of a leg travels.
     pub(crate) fn set_media_kind(&mut self, id: CallId, leg: LegId, media: MediaKind) {
-        let leg = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg));
+        let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| leg.is_live()) {
             leg.media = media;
         }

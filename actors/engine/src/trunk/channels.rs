@@ -286,11 +286,7 @@ impl Engine {
                 self.mark_forwarded(id, leg, forwarded);
             }
             if let Some(dial) = external
-                && let Some(row) = self
-                    .state
-                    .calls
-                    .get_mut(&id)
-                    .and_then(|call| call.leg_mut(leg))
+                && let Some(row) = self.state.calls.leg_mut(id, leg)
             {
                 dial.mark(row);
             }
@@ -336,11 +332,7 @@ impl Engine {
         leg: LegId,
         other_than: Option<SocketAddr>,
     ) {
-        let leg = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg));
+        let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
             leg.other_than = other_than.or(leg.other_than);
         }

@@ -24,7 +24,7 @@ pub use self::index::{
     first_due, index_rows, next_timer, read_case,
 };
 pub use self::term::{SlaDuration, SlaUnit};
-use super::customer::{check_fields, check_single_line};
+use super::customer::{check_fields, check_single_line, check_total_bytes};
 use super::field::{FieldSpec, FieldType};
 use super::history::WrittenBy;
 use crate::ids::{
@@ -206,12 +206,7 @@ impl CaseContent {
     /// The fault, in words for the person who wrote the case.
     pub fn check(&self) -> Result<(), String> {
         check_single_line("the subject", &self.subject, limits::CASE_SUBJECT_BYTES)?;
-        let bytes = check_fields(&self.fields)?;
-        if bytes > limits::CUSTOMER_BYTES {
-            let max = limits::CUSTOMER_BYTES;
-            return Err(format!("the texts are longer than {max} bytes together"));
-        }
-        Ok(())
+        check_total_bytes(check_fields(&self.fields)?)
     }
 
     /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].

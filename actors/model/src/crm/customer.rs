@@ -133,6 +133,25 @@ pub(super) fn check_fields(fields: &BTreeMap<String, String>) -> Result<usize, S
     Ok(bytes.sum())
 }
 
+pub(super) fn check_total_bytes(bytes: usize) -> Result<(), String> {
+    let max = limits::CUSTOMER_BYTES;
+    if bytes > max {
+        return Err(format!("the texts are longer than {max} bytes together"));
+    }
+    Ok(())
+}
+
+/// `fields`, with the `known` values of all fields outside `columns`.
+pub(super) fn overlay_fields(
+    mut fields: BTreeMap<String, String>,
+    known: &BTreeMap<String, String>,
+    columns: &BTreeSet<String>,
+) -> BTreeMap<String, String> {
+    let kept = known.iter().filter(|(name, _)| !columns.contains(*name));
+    fields.extend(kept.map(|(name, text)| (name.clone(), text.clone())));
+    fields
+}
+
 impl Profile {
     /// A hash of it, by which a periodic copy knows a row again.
     pub fn digest(&self) -> u64 {
@@ -146,10 +165,7 @@ impl Profile {
     #[must_use]
     pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
-        let stays = known.fields.iter().filter(|(name, _)| !has(name));
-        let stays = stays.map(|(name, text)| (name.clone(), text.clone()));
-        let mut fields = self.fields;
-        fields.extend(stays);
+        let fields = overlay_fields(self.fields, &known.fields, columns);
         let known = known.clone();
         Self {
             id: self.id,
@@ -239,11 +255,7 @@ impl Profile {
             return Err("a number stands twice".to_owned());
         }
         let of_tags = self.tags.iter().map(String::len).sum::<usize>();
-        if self.name.len() + of_tags + of_fields > limits::CUSTOMER_BYTES {
-            let max = limits::CUSTOMER_BYTES;
-            return Err(format!("the texts are longer than {max} bytes together"));
-        }
-        Ok(())
+        check_total_bytes(self.name.len() + of_tags + of_fields)
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::customer::{check_fields, check_single_line};
+use super::customer::{check_fields, check_single_line, check_total_bytes, overlay_fields};
 use super::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use super::history::WrittenBy;
 use super::{keys, lead};
@@ -69,22 +69,14 @@ impl RecordContent {
         check_single_line("the id", self.id.as_str(), id_max)?;
         check_single_line("the customer", customer, id_max)?;
         check_single_line("the client", client, name_max)?;
-        let bytes = check_fields(&self.fields)?;
-        if bytes > limits::CUSTOMER_BYTES {
-            let max = limits::CUSTOMER_BYTES;
-            return Err(format!("the texts are longer than {max} bytes together"));
-        }
-        Ok(())
+        check_total_bytes(check_fields(&self.fields)?)
     }
 
     /// This content as far as a file has these columns, and `known` in everything else.
     #[must_use]
     pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
-        let stays = known.fields.iter().filter(|(name, _)| !has(name));
-        let stays = stays.map(|(name, text)| (name.clone(), text.clone()));
-        let mut fields = self.fields;
-        fields.extend(stays);
+        let fields = overlay_fields(self.fields, &known.fields, columns);
         Self {
             kind: self.kind,
             id: self.id,

@@ -98,6 +98,21 @@ pub enum MenuAnswer {
     Unchecked,
 }
 
+impl MenuAnswer {
+    /// The menu key, if one was pressed.
+    pub fn key(&self) -> Option<DtmfDigit> {
+        match self {
+            Self::Key(key) => Some(*key),
+            Self::Silence
+            | Self::Digits(_)
+            | Self::Code { .. }
+            | Self::Found(_)
+            | Self::Unknown
+            | Self::Unchecked => None,
+        }
+    }
+}
+
 /// The keys that answer a prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedInput {
@@ -351,15 +366,7 @@ impl ScriptRun {
         let next = match self.present(site) {
             None => IvrAction::Gone,
             Some(Present::Menu(menu)) => {
-                let choice = match answer {
-                    MenuAnswer::Key(key) => menu.keys.get(key).map(|way| (key, way)),
-                    MenuAnswer::Silence
-                    | MenuAnswer::Digits(_)
-                    | MenuAnswer::Code { .. }
-                    | MenuAnswer::Found(_)
-                    | MenuAnswer::Unknown
-                    | MenuAnswer::Unchecked => None,
-                };
+                let choice = answer.key().and_then(|key| menu.keys.get_key_value(&key));
                 match choice {
                     Some((key, way)) => {
                         chosen = Some(key.as_char().to_string());

@@ -52,6 +52,16 @@ pub struct EventRow {
     pub fields: Vec<(String, Value)>,
 }
 
+impl EventRow {
+    /// The value of a text field.
+    pub fn text(&self, field: &str) -> Option<&str> {
+        match &self.fields.iter().find(|(name, _)| name == field)?.1 {
+            Value::Text(text) => Some(text.as_str()),
+            Value::Number(_) | Value::Absent => None,
+        }
+    }
+}
+
 /// Key of the `n`th event of the entry at `index`.
 pub fn event_key(index: u64, n: u32) -> [u8; 12] {
     let mut key = [0u8; 12];

@@ -5,11 +5,13 @@ pub mod connected_party;
 pub mod ends;
 pub mod parties;
 
-use strowger_model::call::{CallRow, DesiredLegState, LegRole, LegRow, LegTarget};
-use strowger_model::ids::{CallId, LegId};
+use strowger_model::call::{CallRow, DesiredLegState, LegRow, LegTarget, QueueEntry};
+use strowger_model::command::Rejection;
+use strowger_model::ids::{CallId, LegId, TenantId};
 use strowger_model::site::FailoverMode;
 
 use crate::State;
+use crate::table::RowTable;
 
 impl State {
     /// The call that has this leg now.
@@ -32,11 +34,7 @@ impl State {
 
     /// True for the leg of an extension or agent that another party would wait for.
     pub fn can_recover_leg(&self, call: &CallRow, leg: &LegRow) -> bool {
-        let is_phone = match leg.role {
-            LegRole::Caller => call.from.extension.is_some(),
-            LegRole::Extension(_) | LegRole::Agent(_) => true,
-            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-        };
+        let is_phone = call.is_extension_or_agent(&leg.role);
         let is_other_party =
             |other: &LegRow| other.id != leg.id && other.is_established() && !other.is_monitor();
         let mode = self.site(&call.tenant).map(|site| site.takeover);
@@ -61,5 +59,37 @@ impl State {
         extension.is_some_and(|extension| {
             self.has_other_call(&(call.tenant.clone(), extension), Some(call.id))
         })
+    }
+}
+
+impl RowTable<CallRow> {
+    /// A tenant's live call.
+    ///
+    /// # Errors
+    /// `NotFound`. For another tenant's call, the answer is the same as for a call that never existed.
+    pub fn of_tenant(&self, tenant: &TenantId, id: CallId) -> Result<&CallRow, Rejection> {
+        let call = self.get(&id).filter(|call| call.tenant == *tenant);
+        call.ok_or_else(|| Rejection::NotFound(id.to_string()))
+    }
+
+    /// A call's queue visit.
+    pub fn visit(&self, id: CallId) -> Option<&QueueEntry> {
+        self.get(&id)?.visit.as_ref()
+    }
+
+    /// A call's legs; empty if the call is gone.
+    pub fn legs(&self, id: CallId) -> impl Iterator<Item = &LegRow> {
+        self.get(&id).into_iter().flat_map(|call| &call.legs)
+    }
+
+    /// Like `legs`, and marks the call as changed.
+    pub fn legs_mut(&mut self, id: CallId) -> impl Iterator<Item = &mut LegRow> {
+        let call = self.get_mut(&id);
+        call.into_iter().flat_map(|call| &mut call.legs)
+    }
+
+    /// One leg of a call. Marks the call as changed, even if it has no such leg.
+    pub fn leg_mut(&mut self, id: CallId, leg: LegId) -> Option<&mut LegRow> {
+        self.get_mut(&id)?.leg_mut(leg)
     }
 }

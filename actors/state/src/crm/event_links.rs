@@ -8,7 +8,7 @@ use strowger_model::crm::merge::canonical_id;
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ids::{CallId, CustomerId};
 use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
-use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::operations::event::EventRow;
 use strowger_model::operations::job::JobRow;
 use strowger_model::outbound::task::read_task;
 use strowger_model::ports::{RowsRead, Table};
@@ -18,13 +18,6 @@ use crate::tables::calls::{CALL, CDR};
 
 /// The event field that lists the other customers with the caller's number. It is never exported.
 pub const OTHER_CUSTOMERS: &str = "others";
-
-fn field<'r>(event: &'r EventRow, wanted: &str) -> Option<&'r str> {
-    match &event.fields.iter().find(|(name, _)| name == wanted)?.1 {
-        Value::Text(text) => Some(text.as_str()),
-        Value::Number(_) | Value::Absent => None,
-    }
-}
 
 impl SubjectScanner<'_> {
     /// An event as the person may see it; `None` if it does not mention them, or is another customer's.
@@ -87,9 +80,9 @@ impl SubjectScanner<'_> {
         let call: Option<CallId> = entity
             .parse()
             .ok()
-            .or_else(|| field(event, "call")?.parse().ok());
+            .or_else(|| event.text("call")?.parse().ok());
         let links = [
-            field(event, "customer").map(CustomerId::from),
+            event.text("customer").map(CustomerId::from),
             event
                 .kind
                 .starts_with("customer.")

@@ -713,21 +713,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use strowger_model::ports::Row;
+    use strowger_model::ports::NoRows;
     use strowger_model::site::ExtensionSpec;
     use strowger_model::time::TimeMs;
-
-    struct NoRows;
-
-    impl RowsRead for NoRows {
-        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
-            None
-        }
-
-        fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
-            Vec::new()
-        }
-    }
 
     #[test]
     fn other_things_keep_their_ids_and_names() {

@@ -1,7 +1,7 @@
 //! Who may request secure DTMF entry, and which digits it expects.
 
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{CallRow, LegRole, LegRow};
+use strowger_model::call::{CallRow, LegRow};
 use strowger_model::ids::LegId;
 use strowger_model::ivr::flow::ExpectedInput;
 use strowger_model::ivr::flow::lookup::{CALLER, CUSTOMER};
@@ -39,11 +39,9 @@ impl State {
     /// True if the far end of a leg can ask the party with whom it talks for secret digits: somebody of the house.
     pub fn can_request_secure_dtmf(&self, call: &CallRow, leg: LegId) -> bool {
         let is_talk = matches!(call.stage, Stage::Bridged(_)) && call.whisper_leg().is_none();
-        let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
-            LegRole::Caller => call.from.extension.is_some(),
-            LegRole::Extension(_) | LegRole::Agent(_) => true,
-            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-        });
+        let is_ours = call
+            .leg(leg)
+            .is_some_and(|leg| call.is_extension_or_agent(&leg.role));
         // A hold by command ends by itself, and one of a phone only there.
         let is_open = |one: &LegRow| !one.held || one.held_here && one.id == leg;
         let talks = |one: &LegRow| one.answered_at.is_some() && is_open(one);

@@ -10,7 +10,6 @@ use strowger_model::site::{CampaignSpec, DiallingMode};
 use strowger_model::time::TimeMs;
 
 use crate::State;
-use crate::pbx::station::unknown_agent;
 
 /// An agent who is to get a task.
 pub struct Taker {
@@ -27,7 +26,7 @@ impl State {
         call: Option<CallId>,
     ) -> Result<Taker, Rejection> {
         self.check_signed_in(key)?;
-        let agent = self.agents.get(key).ok_or_else(|| unknown_agent(key))?;
+        let agent = self.known_agent(key)?;
         let (tenant, id) = key;
         if let Some(reason) = &agent.paused {
             return Err(Rejection::Conflict(format!(

@@ -54,11 +54,9 @@ impl State {
         }
         let mut talking = call.connected_legs();
         let talks = talking.all(|one| one.answered_at.is_some()) && call.peers(leg).count() == 1;
-        let is_ours = call.leg(leg).is_some_and(|leg| match &leg.role {
-            LegRole::Caller => call.from.extension.is_some(),
-            LegRole::Extension(_) | LegRole::Agent(_) => true,
-            LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-        });
+        let is_ours = call
+            .leg(leg)
+            .is_some_and(|leg| call.is_extension_or_agent(&leg.role));
         let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
         let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
         // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.

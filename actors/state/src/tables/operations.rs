@@ -15,7 +15,7 @@ use strowger_model::limits;
 use strowger_model::operations::alarm::AcknowledgementRow;
 use strowger_model::operations::condition::NodeAlarm;
 use strowger_model::operations::dead_letter::{DeadLetterRow, Delivery};
-use strowger_model::operations::event::{EventRow, Value, event_position};
+use strowger_model::operations::event::{EventRow, event_position};
 use strowger_model::operations::idempotency::{IdempotencyRow, live_index_entries};
 use strowger_model::operations::job::{JobQueueRow, JobRow, QueueId};
 use strowger_model::operations::progress::{ClusterJob, JobCursor};
@@ -321,16 +321,12 @@ fn job_client(at: &Context<'_>, row: &JobRow) -> Option<ClientName> {
 }
 
 fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
-    let field = |wanted: &str| match &row.fields.iter().find(|(name, _)| name == wanted)?.1 {
-        Value::Text(text) => Some(text.as_str()),
-        Value::Number(_) | Value::Absent => None,
-    };
     let of_call = || {
         let call = row
             .entity
             .parse()
             .ok()
-            .or_else(|| field("call")?.parse().ok());
+            .or_else(|| row.text("call")?.parse().ok());
         let (table, key) = at.call(call?);
         super::declaration(table).client(at, &at.rows.get(table, &key)?)
     };
@@ -340,10 +336,10 @@ fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
         "limit" => at.payer_client(&row.entity.parse().ok()?),
         _ => None,
     };
-    field("client")
+    row.text("client")
         .map(ClientName::from)
         .or_else(of_call)
         .or_else(of_entity)
-        .or_else(|| at.queue_client(&field("queue")?.into()))
-        .or_else(|| at.campaign_client(&field("campaign")?.into()))
+        .or_else(|| at.queue_client(&row.text("queue")?.into()))
+        .or_else(|| at.campaign_client(&row.text("campaign")?.into()))
 }

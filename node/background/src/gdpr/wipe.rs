@@ -16,7 +16,6 @@ use strowger_cluster::Cluster;
 use strowger_model::crm::ErasureRow;
 use strowger_model::ids::{NodeId, TenantId};
 use strowger_model::ports::Table;
-use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_platform::erasure_marks::{AWAITS_POSTGRES, ErasedSubjects};
 use strowger_platform::logging;
@@ -177,8 +176,7 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     let (erasures, sites) = {
         let state = context.state.read();
         let erasures: Vec<ErasureRow> = state.erasures.values().cloned().collect();
-        let sites = state.sites.values().map(|row| Arc::clone(&row.site));
-        (erasures, sites.collect::<Vec<Arc<Site>>>())
+        (erasures, state.all_sites())
     };
     let rows = context.cluster.rows();
     let site = |tenant: &TenantId| sites.iter().find(|site| site.tenant == *tenant).cloned();

@@ -33,9 +33,7 @@ pub async fn run(context: Arc<NodeContext>) {
 }
 
 fn sites(context: &NodeContext) -> Vec<Arc<Site>> {
-    let state = context.state.read();
-    let sites = state.sites.values();
-    sites.map(|row| Arc::clone(&row.site)).collect()
+    context.state.read().all_sites()
 }
 
 async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -> Option<Reply> {

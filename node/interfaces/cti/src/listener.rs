@@ -76,13 +76,7 @@ pub(crate) async fn run(cti: Arc<Cti>, port: Port, own: IpAddr, mut moves: watch
 fn addresses(context: &NodeContext, own: IpAddr) -> BTreeSet<IpAddr> {
     let node = NodeId(context.cluster.node());
     let state = context.state.read();
-    let held = state
-        .addresses
-        .values()
-        .filter(|row| row.holder == Some(node));
-    // In the demo, node addresses are service addresses too.
-    let own = (!state.addresses.contains_key(&own)).then_some(own);
-    held.map(|row| row.address).chain(own).collect()
+    state.listen_addresses(node, own).collect()
 }
 
 fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOnDropHandle<()>> {

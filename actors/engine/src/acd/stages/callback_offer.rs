@@ -190,8 +190,7 @@ impl Engine {
             self.index_callback(origin);
         }
         self.clear_call(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
-        let call = self.state.calls.get_mut(&id);
-        let legs = call.into_iter().flat_map(|call| &mut call.legs);
+        let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| leg.is_live()) {
             leg.want = DesiredLegState::End(Cause::NO_ANSWER);
         }

@@ -5,7 +5,7 @@
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::stage::{HotDesk, Stage};
-use strowger_model::call::{Cause, ConfirmationTone, DesiredLegState, Disposition};
+use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, TenantKey};
 use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
@@ -56,9 +56,7 @@ impl Engine {
                 failures,
                 until,
             });
-            if let Some(leg) = call.legs.first_mut() {
-                leg.want = DesiredLegState::Answer;
-            }
+            call.answer_first_leg();
         }
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -102,11 +102,7 @@ impl Engine {
 
     /// True while a waiting caller is offered to this agent.
     fn is_offered_to(&self, id: CallId, agent: &AgentId) -> bool {
-        let visit = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let visit = self.state.calls.visit(id);
         visit.is_some_and(|visit| visit.offer_to(agent).is_some())
     }
 
@@ -122,11 +118,7 @@ impl Engine {
             return;
         };
         let now = self.state.meta.now;
-        let visit = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let visit = self.state.calls.visit(id);
         let Some(due) = visit.map(|visit| visit.entered_at.plus(most_ms)) else {
             return;
         };
@@ -157,11 +149,7 @@ impl Engine {
         };
         let callback = treatment.callback.filter(|rule| !rule.messages_only);
         if treatment.advert.is_some_and(|(own, _)| own == key) {
-            let visit = self
-                .state
-                .calls
-                .get(&id)
-                .and_then(|call| call.visit.as_ref());
+            let visit = self.state.calls.visit(id);
             if visit.is_none_or(|visit| visit.adverts >= limits::ADVERTS_PER_VISIT) {
                 return;
             }

@@ -1,7 +1,7 @@
 //! The caller hears an announcement, once; then the call ends.
 
 use strowger_model::call::stage::{FinalAnnouncement, Stage};
-use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::call::{Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
 use strowger_model::ivr::speech::{Announcement, Language};
@@ -38,9 +38,7 @@ impl Engine {
                 ending,
                 until,
             });
-            if let Some(leg) = call.legs.first_mut() {
-                leg.want = DesiredLegState::Answer;
-            }
+            call.answer_first_leg();
         }
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -113,12 +113,7 @@ impl Engine {
         // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
         self.mark_ending(id, leg, Cause::from_status(408));
         let has_next = self.dial_next_trunk(id, &waiting);
-        if let Some(row) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.leg_mut(leg))
-        {
+        if let Some(row) = self.state.calls.leg_mut(id, leg) {
             row.want = DesiredLegState::Alert;
         }
         if has_next {

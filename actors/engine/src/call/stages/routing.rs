@@ -153,11 +153,7 @@ impl Engine {
         let Some((queue, place)) = self.queue_and_position(id) else {
             return;
         };
-        let visit = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let visit = self.state.calls.visit(id);
         let is_rescue = visit.is_some_and(|visit| visit.is_rescue);
         let expected_ms = visit
             .filter(|_| !is_rescue)
@@ -853,9 +849,7 @@ impl Engine {
             is_rescue: entry.is_rescue,
             ..QueueEntry::new(queue.clone(), order, now, since)
         });
-        if let Some(leg) = call.legs.first_mut() {
-            leg.want = DesiredLegState::Answer;
-        }
+        call.answer_first_leg();
         let key = (call.tenant.clone(), queue);
         let line = self.state.lines.entry(key.clone()).or_default();
         line.insert(priority, since, order);
@@ -878,11 +872,7 @@ impl Engine {
         self.event("call.queued", id, [("queue", Value::from(key.1.as_str()))]);
         self.advance_rule_steps(id);
         self.arm_guest_media_timer(id);
-        let visit = self
-            .state
-            .calls
-            .get(&id)
-            .and_then(|call| call.visit.as_ref());
+        let visit = self.state.calls.visit(id);
         if let Some(agent) = visit.and_then(|visit| visit.preferred.clone()) {
             self.reserve_for_agent(id, &agent);
         }

@@ -12,7 +12,7 @@ use strowger_model::ivr::flow::{IvrAction, ScriptRun};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::site::{RecordStep, RecordingOwner};
-use strowger_model::voicemail::mailbox::{CallerRecording, GreetingKind, VoicemailRow};
+use strowger_model::voicemail::mailbox::{CallerRecording, VoicemailRow};
 
 use crate::Engine;
 
@@ -208,23 +208,9 @@ impl Engine {
         };
         let since = spoken.speaking.spoken.since;
         let message = VoicemailRow {
-            id: recording,
-            tenant: call.tenant.clone(),
-            mailbox: mailbox.clone(),
-            from: self.served_party(call),
-            to: call.to.clone(),
-            customer: call.customer.clone(),
-            call: id,
-            left_at: since,
             ended_at: Some(since.plus(spoken.room_ms)),
-            heard_at: None,
-            is_greeting: false,
-            is_to_mail: false,
-            is_lost: false,
-            removal: None,
-            greeting: GreetingKind::default(),
-            is_kept: false,
             is_unscreened,
+            ..self.new_voicemail(call, recording, mailbox, since)
         };
         if self.store_voicemail(message) {
             self.release_flow_recording_quota(spoken.room_ms);

@@ -2,7 +2,7 @@
 //! command or DTMF digit dials, so a phone that auto-answers cannot. Hanging up, or the timeout, skips the task.
 
 use strowger_model::call::stage::{Preview, Stage};
-use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition};
+use strowger_model::call::{CallRow, Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
 use strowger_model::ivr::speech::DtmfDigit;
@@ -62,9 +62,7 @@ impl Engine {
             return false;
         };
         call.stage = Stage::Preview(Preview { until });
-        if let Some(agent) = call.legs.first_mut() {
-            agent.want = DesiredLegState::Answer;
-        }
+        call.answer_first_leg();
         self.state.set_deadline(until, Deadline::Call(id));
         true
     }

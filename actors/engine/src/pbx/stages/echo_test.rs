@@ -1,7 +1,7 @@
 //! The echo test: after an introduction, the caller hears their own audio.
 
 use strowger_model::call::stage::{EchoTest, Stage};
-use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::call::{Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, TenantKey};
 use strowger_model::limits;
@@ -37,9 +37,7 @@ impl Engine {
         let intro = Some(self.station_language(station, self.agent_at(station).as_ref()));
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::EchoTest(EchoTest { intro, until });
-            if let Some(caller) = call.legs.first_mut() {
-                caller.want = DesiredLegState::Answer;
-            }
+            call.answer_first_leg();
         }
         self.state.set_deadline(until, Deadline::Call(id));
     }

@@ -2,8 +2,8 @@
 //! holds now: an agent may have no other means than the phone.
 
 use strowger_model::acd::agent::{AgentRow, AgentState, PhoneState};
+use strowger_model::call::ConfirmationTone;
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{ConfirmationTone, DesiredLegState};
 use strowger_model::command::Rejection;
 use strowger_model::ids::{AgentId, CallId, Extension, TenantKey};
 use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
@@ -77,9 +77,7 @@ impl Engine {
     pub(crate) fn play_feature_result(&mut self, id: CallId, report: FeatureCodeReport) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.stage = Stage::Reporting(report);
-            if let Some(leg) = call.legs.first_mut() {
-                leg.want = DesiredLegState::Answer;
-            }
+            call.answer_first_leg();
         }
     }
 

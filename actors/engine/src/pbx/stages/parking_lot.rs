@@ -1,7 +1,7 @@
 //! Parking lots: a transfer to the lot's number takes its first free slot, which is announced to the parker.
 
 use strowger_model::call::stage::{Originating, SlotAnnouncement, SlotReservation, Stage};
-use strowger_model::call::{Caller, Cause, DesiredLegState, LegRole};
+use strowger_model::call::{Caller, Cause, LegRole};
 use strowger_model::command::CallArrived;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, TenantId};
@@ -75,9 +75,7 @@ impl Engine {
             language,
             until,
         });
-        if let Some(caller) = call.legs.first_mut() {
-            caller.want = DesiredLegState::Answer;
-        }
+        call.answer_first_leg();
         self.state.set_deadline(until, Deadline::Call(id));
         Ok(())
     }

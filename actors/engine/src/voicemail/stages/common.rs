@@ -5,11 +5,13 @@
 //! nothing; the sound of a message begins with a commit; the caller hears that it is saved only after two
 //! nodes have it.
 
+use strowger_model::call::CallRow;
 use strowger_model::call::stage::VoiceCapture;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, MailboxName, RecordingId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::limits;
+use strowger_model::time::TimeMs;
 use strowger_model::voicemail::mailbox::{
     CallerRecording, GreetingKind, MailboxAudio, VoicemailKey, VoicemailRow,
 };
@@ -77,6 +79,35 @@ impl Engine {
         }
     }
 
+    /// The row of a message that is still being recorded.
+    pub(crate) fn new_voicemail(
+        &self,
+        call: &CallRow,
+        id: RecordingId,
+        mailbox: &MailboxName,
+        left_at: TimeMs,
+    ) -> VoicemailRow {
+        VoicemailRow {
+            id,
+            tenant: call.tenant.clone(),
+            mailbox: mailbox.clone(),
+            from: self.served_party(call),
+            to: call.to.clone(),
+            customer: call.customer.clone(),
+            call: call.id,
+            left_at,
+            ended_at: None,
+            heard_at: None,
+            is_greeting: false,
+            is_to_mail: false,
+            is_lost: false,
+            removal: None,
+            greeting: GreetingKind::default(),
+            is_kept: false,
+            is_unscreened: false,
+        }
+    }
+
     /// The caller speaks from now on: a message, or the greeting of the mailbox.
     fn begin_speaking(
         &mut self,
@@ -88,23 +119,9 @@ impl Engine {
         let (now, recording) = (self.state.meta.now, RecordingId(self.mint_id()));
         let call = self.state.calls.get(&id)?;
         let row = VoicemailRow {
-            id: recording,
-            tenant: call.tenant.clone(),
-            mailbox: mailbox.clone(),
-            from: self.served_party(call),
-            to: call.to.clone(),
-            customer: call.customer.clone(),
-            call: id,
-            left_at: now,
-            ended_at: None,
-            heard_at: None,
             is_greeting,
-            is_to_mail: false,
-            is_lost: false,
-            removal: None,
             greeting: greeting.unwrap_or_default(),
-            is_kept: false,
-            is_unscreened: false,
+            ..self.new_voicemail(call, recording, mailbox, now)
         };
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row);

@@ -2,7 +2,7 @@
 //! call.
 
 use strowger_model::call::stage::{DepositStep, Stage, VoiceCapture, VoicemailDeposit};
-use strowger_model::call::{Cause, DesiredLegState, Disposition};
+use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::{CallId, MailboxName};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::Script;
@@ -86,9 +86,7 @@ impl Engine {
             step,
             hears: Some(hears),
         }));
-        if let Some(first) = call.legs.first_mut() {
-            first.want = DesiredLegState::Answer;
-        }
+        call.answer_first_leg();
         None
     }
 

@@ -1,18 +1,13 @@
 //! A callback offered to an agent: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::CallbackOffer;
 use crate::call::stages::StageView;
-use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 
 impl StageView for CallbackOffer {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Offered
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     /// The callback is offered anew instead.

@@ -1,19 +1,14 @@
 //! An inbound call that awaits its ACK: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::{AwaitingAck, OutageNotice, Stage};
 use crate::call::stages::StageView;
-use crate::call::{CallRow, DesiredLegState, LegRow};
 use crate::call_state::CallState;
 use crate::ids::{Extension, LegId};
 
 impl StageView for AwaitingAck {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Queued
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {
@@ -32,9 +27,7 @@ impl CallRow {
     /// Answers a caller, who then goes `to` a queue with the ACK.
     pub fn await_ack(&mut self, to: AwaitingAck) {
         self.stage = Stage::Arriving(to);
-        if let Some(first) = self.legs.first_mut() {
-            first.want = DesiredLegState::Answer;
-        }
+        self.answer_first_leg();
     }
 
     /// Notes which extensions have forwarded the call to its queue.

@@ -1,8 +1,7 @@
 //! A call being cleared: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
 use crate::call::stages::StageView;
-use crate::call::{CallRow, Cause, Disposition, LegRow};
+use crate::call::{CallRow, Cause, Disposition};
 use crate::call_state::CallState;
 
 /// The call is over; its legs are being ended.
@@ -11,10 +10,6 @@ pub struct Clearing;
 impl StageView for Clearing {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Clearing
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

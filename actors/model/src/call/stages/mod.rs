@@ -21,7 +21,9 @@ pub trait StageView {
     fn state(&self, call: &CallRow) -> CallState;
 
     /// The audio that a leg should hear.
-    fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio;
+    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
+        Audio::Silence
+    }
 
     /// Whether a phone that loses its dialog in a failover is redialled.
     fn redials_lost_legs(&self) -> bool {

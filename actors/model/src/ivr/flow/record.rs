@@ -83,15 +83,7 @@ impl ScriptRun {
         is_open: IsOpen<'_>,
         answer: &MenuAnswer,
     ) -> IvrAction {
-        let key = match answer {
-            MenuAnswer::Key(key) => Some(key.as_char()),
-            MenuAnswer::Silence
-            | MenuAnswer::Digits(_)
-            | MenuAnswer::Code { .. }
-            | MenuAnswer::Found(_)
-            | MenuAnswer::Unknown
-            | MenuAnswer::Unchecked => None,
-        };
+        let key = answer.key().map(DtmfDigit::as_char);
         self.take = match (self.take, key) {
             (RecordPhase::Asked, _) | (RecordPhase::Chooses, Some(ANEW)) => RecordPhase::Speaks,
             (RecordPhase::Speaks, Some(key)) if key != COMPLETE => RecordPhase::Speaks,

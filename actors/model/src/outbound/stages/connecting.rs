@@ -1,9 +1,8 @@
 //! A campaign call that awaits an agent: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::{AwaitingAgent, Stage};
 use crate::call::stages::StageView;
-use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 use crate::pbx::calls::is_ringing_leg;
 
@@ -22,10 +21,6 @@ impl CallRow {
 impl StageView for AwaitingAgent {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

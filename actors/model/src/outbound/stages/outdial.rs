@@ -1,9 +1,8 @@
 //! A campaign call being dialled: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::{Outdial, Stage};
 use crate::call::stages::StageView;
-use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 use crate::time::TimeMs;
 
@@ -26,10 +25,6 @@ impl CallRow {
 impl StageView for Outdial {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Ringing
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     /// The callee would be rung a second time, unless the INVITE is continued (`continuable_leg`).

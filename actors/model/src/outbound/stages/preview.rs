@@ -1,9 +1,8 @@
 //! Preview dialling: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::Preview;
 use crate::call::stages::StageView;
-use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 use crate::ivr::speech::DtmfDigit;
 
@@ -24,10 +23,6 @@ impl CallRow {
 impl StageView for Preview {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

@@ -1,9 +1,8 @@
 //! A click-to-dial call that rings its originator: its audio and call state.
 
-use crate::call::reconcile::{Audio, CallObserved};
+use crate::call::CallRow;
 use crate::call::stage::{Originating, Stage};
 use crate::call::stages::StageView;
-use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 use crate::command::Dial;
 use crate::time::TimeMs;
@@ -25,10 +24,6 @@ impl Stage {
 impl StageView for Originating {
     fn state(&self, _call: &CallRow) -> CallState {
         CallState::Dialling
-    }
-
-    fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
-        Audio::Silence
     }
 
     fn survives_failover(&self, _call: &CallRow) -> bool {

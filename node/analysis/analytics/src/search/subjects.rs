@@ -13,7 +13,7 @@ use strowger_model::encoding::rewrite_strings;
 use strowger_model::ids::CallId;
 use strowger_model::number::DIGITS_MIN;
 use strowger_model::outbound::task::Task;
-use strowger_model::ports::{Row, RowsRead, Table};
+use strowger_model::ports::{NoRows, RowsRead, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::security::access::AuditRow;
 use strowger_model::site::Site;
@@ -108,6 +108,7 @@ pub(super) fn describe_row<R: Serialize + DeserializeOwned + 'static, K: RowKey>
     let mut document = mentions(value);
     let at = Context {
         site: &NO_SITE,
+        // Without other rows, a parent never changes: a call counts as live, a conversation as closed, a customer as unmerged.
         rows: &NoRows,
         key,
     };
@@ -226,16 +227,3 @@ pub(super) fn call_link(call: CallId) -> Vec<u8> {
 
 /// Documents must not depend on the site, which can change.
 static NO_SITE: LazyLock<Site> = LazyLock::new(Site::default);
-
-/// Without other rows, a parent never changes: a call counts as live, a conversation as closed, a customer as unmerged.
-struct NoRows;
-
-impl RowsRead for NoRows {
-    fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
-        None
-    }
-
-    fn scan(&self, _: Table, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<Row> {
-        Vec::new()
-    }
-}

@@ -380,12 +380,7 @@ impl Engine<'_> {
 
     /// The caller hangs up, and the other legs are released in the same command.
     pub(super) fn hang_up(&mut self, id: CallId) {
-        let legs = self
-            .state
-            .calls
-            .get(&id)
-            .into_iter()
-            .flat_map(|row| &row.legs);
+        let legs = self.state.calls.legs(id);
         let cause = |leg: &LegRow| {
             if leg.answered_at.is_some() {
                 Cause::NORMAL

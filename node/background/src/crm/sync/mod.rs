@@ -137,11 +137,7 @@ fn jobs(context: &NodeContext) -> Vec<SyncJob> {
     if !is_active_leader(context) {
         return Vec::new();
     }
-    let sites: Vec<Arc<Site>> = {
-        let state = context.state.read();
-        let sites = state.sites.values();
-        sites.map(|row| Arc::clone(&row.site)).collect()
-    };
+    let sites = context.state.read().all_sites();
     let rows = context.cluster.rows();
     sites
         .iter()

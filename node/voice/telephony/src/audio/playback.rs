@@ -60,13 +60,7 @@ pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) ->
         Language::En | Language::Zh => shared.speech.render_phrase(language, phrase),
         Language::Pack(_) => {
             let code = language.code();
-            let sites: Vec<_> = shared
-                .state
-                .read()
-                .sites
-                .values()
-                .map(|row| Arc::clone(&row.site))
-                .collect();
+            let sites = shared.state.read().all_sites();
             let pack = sites.iter().find_map(|site| site.own_words.get(&code));
             pack.and_then(|pack| phrase.render(pack, &shared.sounds, &shared.speech))
                 .unwrap_or_else(|| {

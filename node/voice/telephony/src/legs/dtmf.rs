@@ -17,7 +17,6 @@ use std::time::{Duration, Instant};
 
 use strowger_actors::ports::DtmfRecipient;
 use strowger_media::Digit;
-use strowger_model::call::LegRole;
 use strowger_model::ids::LegId;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::TrunkDtmfMode;
@@ -139,11 +138,9 @@ pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     let Some(row) = state.calls.get(&call) else {
         return false;
     };
-    let is_ours = row.leg(leg).is_some_and(|leg| match leg.transport_role() {
-        LegRole::Caller => row.from.extension.is_some(),
-        LegRole::Extension(_) | LegRole::Agent(_) => true,
-        LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
-    });
+    let is_ours = row
+        .leg(leg)
+        .is_some_and(|leg| row.is_extension_or_agent(leg.transport_role()));
     let has_codes = state.site(&row.tenant).is_some_and(|site| {
         let codes = &site.codes;
         let in_talk = [&codes.transfer, &codes.join, &codes.record].into_iter();

@@ -126,13 +126,7 @@ fn clear_alarm(shared: &Shared, integration: &str) {
 pub(crate) async fn expire_alarms(shared: Arc<Shared>, wakes: WakeHub) {
     let mut site = wakes.site();
     loop {
-        let sites: Vec<_> = shared
-            .state
-            .read()
-            .sites
-            .values()
-            .map(|row| Arc::clone(&row.site))
-            .collect();
+        let sites = shared.state.read().all_sites();
         shared.streams.alarms.lock().retain(|key, until| {
             let stays = *until > Instant::now()
                 && sites.iter().any(|site| site.integration_url(key).is_some());

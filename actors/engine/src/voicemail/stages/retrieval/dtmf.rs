@@ -24,15 +24,7 @@ impl Engine {
         collecting: VoicemailRetrieval,
         answer: &MenuAnswer,
     ) {
-        let key = match answer {
-            MenuAnswer::Key(key) => Some(*key),
-            MenuAnswer::Silence
-            | MenuAnswer::Digits(_)
-            | MenuAnswer::Code { .. }
-            | MenuAnswer::Found(_)
-            | MenuAnswer::Unknown
-            | MenuAnswer::Unchecked => None,
-        };
+        let key = answer.key();
         if self.has_level(3) && !self.has_retrieval_access(id, &collecting) {
             self.stop_mailbox_recording(id);
             return self.reject_with_tone(id);

@@ -78,11 +78,7 @@ fn wanted(context: &NodeContext, own: IpAddr) -> Vec<IpAddr> {
     if !sites.any(|row| !row.site.provisioning.networks.is_empty()) {
         return Vec::new();
     }
-    let held = state.addresses.values();
-    let held = held.filter(|row| row.holder == Some(node));
-    // In a demonstration, the nodes have addresses that are service addresses too.
-    let own = (!state.addresses.contains_key(&own)).then_some(own);
-    held.map(|row| row.address).chain(own).collect()
+    state.listen_addresses(node, own).collect()
 }
 
 async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Places>) {
