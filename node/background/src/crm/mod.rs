@@ -5,3 +5,23 @@ pub mod connector;
 pub mod limits;
 pub mod segmentation;
 pub mod sync;
+
+use std::time::{Duration, Instant};
+
+use strowger_actors::command_client::CommandError;
+use strowger_model::command::{Command, Reply};
+use strowger_service::NodeContext;
+
+/// Proposes one batch of a bulk change, then pauses so that calls are committed between batches.
+async fn propose_paced(
+    context: &NodeContext,
+    command: &Command,
+    deadline: Duration,
+) -> Result<Reply, CommandError> {
+    let _turn = context.imports.acquire().await;
+    let begun = Instant::now();
+    let reply = context.commands.propose(command, deadline).await;
+    let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
+    tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
+    reply
+}

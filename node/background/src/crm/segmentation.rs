@@ -22,7 +22,7 @@ use strowger_supervisor::task;
 use tokio::runtime::Handle;
 use tokio::time::MissedTickBehavior;
 
-use crate::crm::limits;
+use crate::crm::{limits, propose_paced};
 
 /// The work has ended early: another node goes on, or this one later.
 struct Left;
@@ -176,16 +176,7 @@ impl Sorter<'_> {
                 step,
             },
         );
-        let committing = async {
-            let _turn = self.context.imports.acquire().await;
-            let begun = Instant::now();
-            let deadline = limits::SORT_COMMIT_DEADLINE;
-            let reply = self.context.commands.propose(&command, deadline).await;
-            // As behind the rows of an import, so that calls are committed in between.
-            let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
-            tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
-            reply
-        };
+        let committing = propose_paced(self.context, &command, limits::SORT_COMMIT_DEADLINE);
         let committing = self.context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
             Some(Ok(Reply::Done)) => Ok(()),

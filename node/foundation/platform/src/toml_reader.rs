@@ -382,24 +382,10 @@ impl<'d, 't> Section<'d, 't> {
         key: &'static str,
         range: std::ops::RangeInclusive<u64>,
     ) -> Result<Vec<(Located<String>, u64)>, OperatorError> {
-        let Some(found) = self.entry(key) else {
-            return Ok(Vec::new());
-        };
         let wanted = format!("{key} = {{name = {}, …}}", range.end());
-        let DeValue::Table(entries) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, &wanted, found));
-        };
-        let mut levels = Vec::with_capacity(entries.len());
-        for (name, value) in entries.iter() {
-            let name = Located {
-                value: name.get_ref().to_string(),
-                place: self.source.location(name.span().start),
-            };
-            let found = Found {
-                value,
-                variable: None,
-            };
-            let DeValue::Integer(digits) = value.get_ref() else {
+        let mut levels = Vec::new();
+        for (name, found) in self.named_entries(key, &wanted)? {
+            let DeValue::Integer(digits) = found.value.get_ref() else {
                 return Err(self.wrong_type(key, &wanted, found));
             };
             let level = u64::from_str_radix(digits.as_str(), digits.radix()).ok();
@@ -422,24 +408,10 @@ impl<'d, 't> Section<'d, 't> {
     /// # Errors
     /// When it is something else.
     pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, OperatorError> {
-        let Some(found) = self.entry(key) else {
-            return Ok(Vec::new());
-        };
         let wanted = format!("{key} = {{name = \"…\", …}}");
-        let DeValue::Table(entries) = found.value.get_ref() else {
-            return Err(self.wrong_type(key, &wanted, found));
-        };
-        let mut texts = Vec::with_capacity(entries.len());
-        for (name, value) in entries.iter() {
-            let name = Located {
-                value: name.get_ref().to_string(),
-                place: self.source.location(name.span().start),
-            };
-            let found = Found {
-                value,
-                variable: None,
-            };
-            let DeValue::String(text) = value.get_ref() else {
+        let mut texts = Vec::new();
+        for (name, found) in self.named_entries(key, &wanted)? {
+            let DeValue::String(text) = found.value.get_ref() else {
                 return Err(self.wrong_type(key, &wanted, found));
             };
             texts.push((name, self.at(found, text.to_string())));
@@ -560,6 +532,29 @@ impl<'d, 't> Section<'d, 't> {
             fault.at(self.source.location(key.span().start))
         };
         unknown.into_iter().map(fault).collect()
+    }
+
+    /// The entries of the table at `key`; none if the key is absent.
+    fn named_entries(
+        &mut self,
+        key: &'static str,
+        wanted: &str,
+    ) -> Result<Vec<(Located<String>, Found<'d, 't>)>, OperatorError> {
+        let Some(found) = self.entry(key) else {
+            return Ok(Vec::new());
+        };
+        let DeValue::Table(entries) = found.value.get_ref() else {
+            return Err(self.wrong_type(key, wanted, found));
+        };
+        let named = entries.iter().map(|(name, value)| {
+            let name = Located {
+                value: name.get_ref().to_string(),
+                place: self.source.location(name.span().start),
+            };
+            let variable = None;
+            (name, Found { value, variable })
+        });
+        Ok(named.collect())
     }
 
     fn at<T>(&self, found: Found<'_, '_>, value: T) -> Located<T> {

@@ -4,15 +4,14 @@
 use strowger_formats::table::crm::CustomerColumns;
 use strowger_model::ids::{CrmName, LookUpName};
 use strowger_model::site::{CallLogTarget, CrmSpec, LookupSource};
-use strowger_platform::egress::signing_key;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::{Located, nearest};
 
 use super::carrier::parse_password;
 use super::keys::{SiteKey, fill};
 use super::look_up::{ca_fingerprint, certificates, check_address};
 use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
-use super::webhook::{check_url, rejection_reason};
+use super::webhook::{check_signing_secret, check_url, rejection_reason};
 use super::words;
 use crate::limits;
 use crate::record_kind::customer_kind;
@@ -283,10 +282,8 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, place));
         };
         let secret = parse_password(&path, self.attachment(&path)?)?;
-        if is_url && signing_key(&secret).is_none() {
-            let what = format!("the secret in \"{}\" is incomplete", path.value);
-            let next = "copy it again: whsec_ must be followed by base64";
-            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
+        if is_url {
+            check_signing_secret(&path, &secret)?;
         }
         self.read.look_ups.insert(name.secret(), secret);
         spec.has_secret = true;

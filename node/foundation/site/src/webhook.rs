@@ -158,11 +158,7 @@ impl SiteReader<'_> {
         }
         let path = part.required("secret_file")?;
         let secret = parse_password(&path, self.attachment(&path)?)?;
-        if signing_key(&secret).is_none() {
-            let what = format!("the secret in \"{}\" is incomplete", path.value);
-            let next = "copy it again: whsec_ must be followed by base64";
-            return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place));
-        }
+        check_signing_secret(&path, &secret)?;
         let own = WebhookName::from(name.value.as_str());
         self.read.webhooks.insert(own.clone(), secret);
         let webhooks = &mut self.read.site.webhooks;
@@ -173,6 +169,18 @@ impl SiteReader<'_> {
         let known = webhooks.insert(own, spec);
         known.map_or(Ok(()), |_| Err(duplicate("webhook", &name)))
     }
+}
+
+pub(super) fn check_signing_secret(
+    path: &Located<String>,
+    secret: &str,
+) -> Result<(), OperatorError> {
+    if signing_key(secret).is_none() {
+        let what = format!("the secret in \"{}\" is incomplete", path.value);
+        let next = "copy it again: whsec_ must be followed by base64";
+        return Err(OperatorError::new(code::SITE_ATTACHMENT, what, next).at(path.place.clone()));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -181,10 +181,7 @@ impl DigestResponse {
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         let fields = DigestParams::parse(value)?;
-        let algorithm = match fields.value("algorithm") {
-            Some(name) => Algorithm::from_name(&name)?,
-            None => Algorithm::Md5,
-        };
+        let algorithm = fields.algorithm()?;
         if algorithm == Algorithm::Sha512_256 {
             // Nobody was asked for it.
             return None;
@@ -446,10 +443,7 @@ impl ClientChallenge {
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         let fields = DigestParams::parse(value)?;
-        let algorithm = match fields.value("algorithm") {
-            Some(name) => Algorithm::from_name(&name)?,
-            None => Algorithm::Md5,
-        };
+        let algorithm = fields.algorithm()?;
         let qop = fields.value("qop");
         let offers_auth = qop
             .as_deref()
@@ -536,6 +530,12 @@ impl<'a> DigestParams<'a> {
         let listed = crate::message::split_list(rest).filter_map(|pair| split_once(pair, b'='));
         pairs.extend(listed.map(|(name, value)| (trim(name), trim(value))));
         Some(Self { pairs })
+    }
+
+    /// MD5 if the parameter is absent; `None` if the algorithm is unknown.
+    fn algorithm(&self) -> Option<Algorithm> {
+        let name = self.value("algorithm");
+        name.map_or(Some(Algorithm::Md5), |name| Algorithm::from_name(&name))
     }
 
     pub(crate) fn value(&self, name: &str) -> Option<String> {

@@ -21,7 +21,7 @@ use strowger_service::outbound::do_not_call;
 use tokio::runtime::Handle;
 
 use super::SyncJob;
-use crate::crm::limits;
+use crate::crm::{limits, propose_paced};
 
 /// The reason why a copy has ended early.
 #[derive(Debug, PartialEq, Eq)]
@@ -215,15 +215,7 @@ impl<'o> SyncImporter<'o> {
     fn propose(&self, change: CrmChange) -> Result<(), SyncAbort> {
         let context = self.context;
         let command = Command::crm(self.job.tenant.clone(), change);
-        let committing = async {
-            let _turn = context.imports.acquire().await;
-            let begun = Instant::now();
-            let deadline = limits::IMPORT_COMMIT_DEADLINE;
-            let reply = context.commands.propose(&command, deadline).await;
-            let rest = begun.elapsed() / limits::IMPORT_REST_SHARE;
-            tokio::time::sleep(rest.min(limits::IMPORT_REST_MAX)).await;
-            reply
-        };
+        let committing = propose_paced(context, &command, limits::IMPORT_COMMIT_DEADLINE);
         let committing = context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
             Some(Ok(Reply::Refused(why))) => Err(SyncAbort::Failed(why.to_string())),

@@ -6,9 +6,9 @@ use std::time::Duration;
 use rusty_s3::{Bucket, Credentials, UrlStyle};
 use url::Url;
 
+use super::{invalid, outbound, parse_roots, read_file};
 use crate::continuous_backup::Settings;
-use crate::fault::{OperatorError, code};
-use crate::http_client::parse_ca_certificates;
+use crate::fault::OperatorError;
 use crate::object_store::{Archive, Backend, S3};
 use crate::toml_reader::{Located, Section};
 
@@ -26,11 +26,6 @@ const S3_KEYS: [&str; 6] = [
     "ca_file",
     "addressing_style",
 ];
-
-fn invalid(name: &str, place: &str, what: &str, next: &str) -> OperatorError {
-    OperatorError::new(code::NODE_FILE_VALUE, format!("[{name}]: {what}"), next)
-        .at(place.to_owned())
-}
 
 pub(super) fn read(
     section: &mut Section<'_, '_>,
@@ -71,8 +66,7 @@ fn read_backend(
     folder: &Path,
     is_required: bool,
 ) -> Result<Option<Backend>, OperatorError> {
-    let mut text =
-        |key| Ok::<_, OperatorError>(section.text(key)?.filter(|text| !text.value.is_empty()));
+    let mut text = |key| outbound::text(section, key);
     let (directory, endpoint) = (text("directory")?, text("endpoint")?);
     let mut s3 = S3_KEYS.map(|_| None);
     for (value, key) in s3.iter_mut().zip(S3_KEYS) {
@@ -120,16 +114,7 @@ fn read_s3(
             "set `bucket`, `access_key` and `secret_key_file`",
         ));
     };
-    let content = |file: &Located<String>| {
-        let unreadable = |why| {
-            invalid(
-                &file.place,
-                &format!("cannot read {}: {why}", file.value),
-                "make it readable by the daemon's user",
-            )
-        };
-        std::fs::read_to_string(folder.join(&file.value)).map_err(unreadable)
-    };
+    let content = |file: &Located<String>| read_file(name, file, folder);
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
     if !bucket.value.chars().all(is_allowed) {
         return Err(invalid(
@@ -144,18 +129,7 @@ fn read_s3(
         .ok();
     let style = read_style(name, style, url.as_ref())?;
     let bucket = url.and_then(|url| Bucket::new(url, style, bucket.value, region).ok());
-    let roots = ca_file.map(|file| {
-        let roots = parse_ca_certificates(&content(&file)?)
-            .ok()
-            .filter(|roots| !roots.is_empty());
-        roots.ok_or_else(|| {
-            invalid(
-                &file.place,
-                "`ca_file` has no certificate",
-                "specify a PEM file",
-            )
-        })
-    });
+    let roots = ca_file.map(|file| parse_roots(name, &file, &content(&file)?));
     Ok(S3 {
         bucket: bucket.ok_or_else(|| {
             invalid(

@@ -16,10 +16,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use rustls_pki_types::CertificateDer;
 use strowger_model::cluster::zone;
 
 use crate::fault::{OperatorError, code};
 use crate::http_client::oauth::OAuth;
+use crate::http_client::parse_ca_certificates;
 use crate::http_client::proxy::ProxySettings;
 use crate::object_store::Archive;
 use crate::toml_reader::{Located, Section, TomlErrorCodes, TomlSource};
@@ -547,9 +549,7 @@ fn read_mail(
     section: &mut Section<'_, '_>,
     folder: &Path,
 ) -> Result<Option<MailConfig>, OperatorError> {
-    let mut written = |key: &'static str| -> Result<Option<Located<String>>, OperatorError> {
-        Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
-    };
+    let mut written = |key| outbound::text(section, key);
     let (server, from) = (written("server")?, written("from")?);
     let (user, file) = (written("user")?, written("password_file")?);
     let alarms_to = written("alarms_to")?
@@ -628,9 +628,7 @@ fn read_tls(
     section: &mut Section<'_, '_>,
     folder: &Path,
 ) -> Result<Option<TlsFiles>, OperatorError> {
-    let mut written = |key: &'static str| -> Result<Option<Located<String>>, OperatorError> {
-        Ok(section.text(key)?.filter(|text| !text.value.is_empty()))
-    };
+    let mut written = |key| outbound::text(section, key);
     match (written("certificate")?, written("key")?) {
         (None, None) => Ok(None),
         // Files that cannot be used are an alarm: phones in the clear need none of them.
@@ -658,3 +656,34 @@ mod tests;
 
 /// The program unless the node file names another.
 pub const USUAL_PROGRAM: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";
+
+fn invalid(section: &str, place: &str, what: &str, next: &str) -> OperatorError {
+    OperatorError::new(code::NODE_FILE_VALUE, format!("[{section}]: {what}"), next)
+        .at(place.to_owned())
+}
+
+/// Reads a file that a key of `section` names.
+fn read_file(
+    section: &str,
+    file: &Located<String>,
+    folder: &Path,
+) -> Result<String, OperatorError> {
+    std::fs::read_to_string(folder.join(&file.value)).map_err(|why| {
+        let what = format!("cannot read {}: {why}", file.value);
+        let next = "make it readable by the daemon's user";
+        invalid(section, &file.place, &what, next)
+    })
+}
+
+/// The certificates in `pem`, the content of a section's `ca_file`.
+fn parse_roots(
+    section: &str,
+    file: &Located<String>,
+    pem: &str,
+) -> Result<Vec<CertificateDer<'static>>, OperatorError> {
+    let roots = parse_ca_certificates(pem).ok();
+    roots.filter(|roots| !roots.is_empty()).ok_or_else(|| {
+        let what = "`ca_file` has no certificate";
+        invalid(section, &file.place, what, "specify a PEM file")
+    })
+}

@@ -7,8 +7,8 @@ use std::path::Path;
 use rustls_pki_types::CertificateDer;
 use ureq::http::Uri;
 
-use crate::fault::{OperatorError, code};
-use crate::http_client::parse_ca_certificates;
+use super::{outbound, parse_roots, read_file};
+use crate::fault::OperatorError;
 use crate::toml_reader::{Located, Section};
 
 /// This cluster's registration at an identity provider.
@@ -49,7 +49,7 @@ pub fn is_loopback_host(host: &str) -> bool {
 }
 
 fn invalid(place: &str, what: &str, next: &str) -> OperatorError {
-    OperatorError::new(code::NODE_FILE_VALUE, format!("[oidc]: {what}"), next).at(place.to_owned())
+    super::invalid("oidc", place, what, next)
 }
 
 pub(super) fn read(
@@ -57,8 +57,7 @@ pub(super) fn read(
     folder: &Path,
 ) -> Result<Option<Oidc>, OperatorError> {
     let place = section.location();
-    let mut text =
-        |key| Ok::<_, OperatorError>(section.text(key)?.filter(|text| !text.value.is_empty()));
+    let mut text = |key| outbound::text(&mut section, key);
     let keys = [
         text("issuer")?,
         text("client_id")?,
@@ -83,26 +82,11 @@ pub(super) fn read(
             "use a URL such as \"https://login.example.com\"",
         ));
     }
-    let content = |file: &Located<String>| match std::fs::read_to_string(folder.join(&file.value)) {
-        Ok(text) => Ok(text.trim_start_matches('\u{feff}').trim().to_owned()),
-        Err(why) => Err(invalid(
-            &file.place,
-            &format!("cannot read {}: {why}", file.value),
-            "make it readable by the daemon's user",
-        )),
+    let content = |file: &Located<String>| {
+        let text = read_file("oidc", file, folder);
+        text.map(|text| text.trim_start_matches('\u{feff}').trim().to_owned())
     };
-    let roots = ca_file.map(|file| {
-        let roots = parse_ca_certificates(&content(&file)?)
-            .ok()
-            .filter(|roots| !roots.is_empty());
-        roots.ok_or_else(|| {
-            invalid(
-                &file.place,
-                "`ca_file` has no certificate",
-                "specify a PEM file",
-            )
-        })
-    });
+    let roots = ca_file.map(|file| parse_roots("oidc", &file, &content(&file)?));
     Ok(Some(Oidc {
         issuer: issuer.value,
         client_id: client_id.value,

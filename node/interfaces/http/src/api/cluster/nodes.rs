@@ -121,15 +121,7 @@ pub(crate) async fn remove(
     match context.cluster.remove(node.0).await {
         // It was removed from the group earlier; the state may still have it.
         Ok(()) | Err(MemberError::Unknown(_)) => Ok(()),
-        Err(MemberError::NoQuorum) => Err(ApiError::no_quorum()),
-        Err(error) => {
-            let next = "check the cluster members with `strowger node list`";
-            Err(ApiError(OperatorError::from_error(
-                code::REFUSED,
-                &error,
-                next,
-            )))
-        }
+        Err(error) => Err(membership_error(&error)),
     }
 }
 
@@ -151,14 +143,14 @@ pub async fn invite(
                 expires_at: TimeMs(token.expires_ms).into(),
             }))
         }
-        Err(MemberError::NoQuorum) => Err(ApiError::no_quorum()),
-        Err(error) => {
-            let next = "check the cluster members with `strowger node list`";
-            Err(ApiError(OperatorError::from_error(
-                code::REFUSED,
-                &error,
-                next,
-            )))
-        }
+        Err(error) => Err(membership_error(&error)),
     }
+}
+
+fn membership_error(error: &MemberError) -> ApiError {
+    if matches!(error, MemberError::NoQuorum) {
+        return ApiError::no_quorum();
+    }
+    let next = "check the cluster members with `strowger node list`";
+    ApiError(OperatorError::from_error(code::REFUSED, error, next))
 }
