@@ -5,7 +5,7 @@ use strowger_model::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in
 use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TeamName};
 use strowger_model::limits as core_limits;
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
@@ -195,8 +195,7 @@ impl SiteReader<'_> {
         let cases = &mut self.read.site.records.cases;
         if cases.len() >= limits::KINDS_MAX {
             let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many case types", next);
-            return Err(fault.at(name.place));
+            return Err(value_error("too many case types", next, name.place));
         }
         let known = cases.insert(kind, spec);
         known.map_or(Ok(()), |_| Err(duplicate("case type", &name)))

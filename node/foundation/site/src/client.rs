@@ -165,8 +165,7 @@ impl SiteReader<'_> {
         let clients = &mut self.read.site.clients;
         if clients.len() >= limits::CLIENTS_MAX {
             let next = format!("use at most {}", limits::CLIENTS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many clients", next);
-            return Err(fault.at(name.place));
+            return Err(value_error("too many clients", next, name.place));
         }
         let known = clients.insert(ClientName::from(name.value.as_str()), spec);
         known.map_or(Ok(()), |_| Err(duplicate("client", &name)))

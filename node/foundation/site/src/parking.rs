@@ -2,10 +2,12 @@
 
 use strowger_model::ids::Extension;
 use strowger_model::pbx::parking::ParkSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 
 use super::keys::{ParkKey, fill};
-use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, validate_name};
+use super::read::{
+    Part, SiteReader, duplicate, expand_names, invalid_value, validate_name, value_error,
+};
 use super::{emergency, words};
 use crate::limits;
 
@@ -80,8 +82,7 @@ impl SiteReader<'_> {
             }
             if site.parking.len() >= limits::PARKING_PLACES_MAX {
                 let next = format!("use at most {}", limits::PARKING_PLACES_MAX);
-                let fault = OperatorError::new(code::SITE_VALUE, "too many parking slots", next);
-                return Err(fault.at(place.place));
+                return Err(value_error("too many parking slots", next, place.place));
             }
             if site
                 .parking

@@ -213,10 +213,7 @@ impl SiteReader<'_> {
     fn price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
         let mut price = Price::default();
         fill(&[PRICE], self, &mut part, &mut price)?;
-        let fault = |what: &str, next: &str| {
-            let fault = OperatorError::new(code::SITE_VALUE, what, next);
-            Err(fault.at(part.location()))
-        };
+        let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {
             (PricedUnit::Outcome(_), None) => {

@@ -695,8 +695,7 @@ impl<'a> SiteReader<'a> {
         let extensions = &mut self.read.site.extensions;
         if extensions.len() >= limits::EXTENSIONS_MAX {
             let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many extensions", next);
-            return Err(fault.at(name.place.clone()));
+            return Err(value_error("too many extensions", next, name.place.clone()));
         }
         if extensions.insert(extension.clone(), spec).is_some() {
             return Err(duplicate("extension", name));
@@ -769,8 +768,7 @@ impl<'a> SiteReader<'a> {
         }
         if site.numbers.len() >= limits::EXTENSIONS_MAX {
             let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many numbers", next);
-            return Err(fault.at(number.place.clone()));
+            return Err(value_error("too many numbers", next, number.place.clone()));
         }
         let extension = Extension::from(&*number.value);
         if site.extensions.contains_key(&extension) {

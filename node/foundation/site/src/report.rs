@@ -2,7 +2,7 @@
 
 use strowger_model::ids::ReportName;
 use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::mail_server;
 
 use super::keys::{SiteKey, fill};
@@ -86,8 +86,7 @@ pub(super) const REPORT: &[ReportKey] = &[
                 }
                 if report.email.len() >= limits::REPORT_READERS_MAX {
                     let next = format!("use at most {}", limits::REPORT_READERS_MAX);
-                    let fault = OperatorError::new(code::SITE_VALUE, "too many recipients", next);
-                    return Err(fault.at(text.place));
+                    return Err(value_error("too many recipients", next, text.place));
                 }
                 report.email.push(text.value);
             }
@@ -181,10 +180,7 @@ impl SiteReader<'_> {
 
     /// Completes a report with statements. Each tells of a month of one client company.
     fn statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
-        let fault = |what: &str, next: &str| {
-            let fault = OperatorError::new(code::SITE_VALUE, what, next);
-            Err(fault.at(part.location()))
-        };
+        let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         if spec.client.is_none() {
             let what = "a statement report requires `client`";
             return fault(what, "add client = \"acme\"");

@@ -3,7 +3,7 @@
 use strowger_model::ids::Extension;
 use strowger_model::limits::CONFERENCE_PARTIES;
 use strowger_model::site::RoomSpec;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
@@ -171,8 +171,7 @@ impl SiteReader<'_> {
         let site = &mut self.read.site;
         if site.rooms.len() >= limits::ROOMS_MAX {
             let next = format!("use at most {}", limits::ROOMS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many conference rooms", next);
-            return Err(fault.at(number.place));
+            return Err(value_error("too many conference rooms", next, number.place));
         }
         site.rooms.insert(number.value, spec);
         Ok(())

@@ -225,8 +225,7 @@ fn choices<T: PartialEq>(
     for text in texts {
         if choices.len() == limits::CHOICES_MAX {
             let next = format!("list at most {}", limits::CHOICES_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many entries", next);
-            return Err(fault.at(text.place.clone()));
+            return Err(value_error("too many entries", next, text.place.clone()));
         }
         let (value, weight) = match text.value.split_once(' ') {
             None => (text.value.as_str(), 0),

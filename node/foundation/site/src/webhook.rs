@@ -41,8 +41,7 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
                 check_kind(&text)?;
                 if hook.events.len() >= limits::WEBHOOK_EVENTS_MAX {
                     let next = "use a wildcard such as call.*";
-                    let fault = OperatorError::new(code::SITE_VALUE, "too many event types", next);
-                    return Err(fault.at(text.place));
+                    return Err(value_error("too many event types", next, text.place));
                 }
                 hook.events.push(text.value);
             }
