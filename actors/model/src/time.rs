@@ -36,12 +36,16 @@ impl TimeMs {
         self.0.abs_diff(other.0)
     }
 
+    /// This instant for calendar arithmetic; `None` beyond the year 9999.
+    pub fn timestamp(self) -> Option<jiff::Timestamp> {
+        jiff::Timestamp::from_millisecond(i64::try_from(self.0).ok()?).ok()
+    }
+
     /// RFC 3339 in UTC with milliseconds, as every `…_at` field shows it.
     pub fn rfc3339(self) -> String {
-        let ms = i64::try_from(self.0).unwrap_or(i64::MAX);
-        match jiff::Timestamp::from_millisecond(ms) {
-            Ok(stamp) => format!("{stamp:.3}"),
-            Err(_) => String::from("9999-12-31T23:59:59.999Z"),
+        match self.timestamp() {
+            Some(stamp) => format!("{stamp:.3}"),
+            None => String::from("9999-12-31T23:59:59.999Z"),
         }
     }
 }

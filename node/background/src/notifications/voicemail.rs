@@ -184,8 +184,7 @@ fn compose(notification: &Notification) -> (String, String) {
     let number = Some(&from.number).filter(|number| !from.hidden && !number.is_empty());
     // Strangers may write anything into it.
     let number = number.map(|number| number.replace(char::is_control, " "));
-    let left_at = i64::try_from(row.left_at.0).unwrap_or(i64::MAX);
-    let left_at = Timestamp::from_millisecond(left_at).unwrap_or(Timestamp::MAX);
+    let left_at = row.left_at.timestamp().unwrap_or(Timestamp::MAX);
     let timezone = TimeZone::get(&notification.timezone).unwrap_or(TimeZone::UTC);
     let left_at = left_at.to_zoned(timezone);
     let left_at = left_at.strftime("%Y-%m-%d %H:%M").to_string();

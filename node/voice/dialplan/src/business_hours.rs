@@ -20,8 +20,7 @@ pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {
 
 /// The open times of a site's hours, for the days around `now`.
 pub fn open_times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
-    let ms = i64::try_from(now.0).unwrap_or(i64::MAX);
-    let now = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+    let now = now.timestamp().unwrap_or(Timestamp::MAX);
     let day = SignedDuration::from_hours(24);
     // Begin one day earlier, so that a span that is open now has its true beginning.
     let begin = now.checked_sub(day).unwrap_or(Timestamp::MIN);

@@ -90,9 +90,7 @@ impl Job {
         zone: &TimeZone,
     ) -> Self {
         let day = |at: TimeMs| {
-            let instant = i64::try_from(at.0)
-                .ok()
-                .and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+            let instant = at.timestamp();
             zone.to_datetime(instant.unwrap_or(jiff::Timestamp::MAX))
                 .date()
                 .to_string()

@@ -861,8 +861,7 @@ fn cached_bounds(by: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) -> (Time
 fn bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     let quarter = quarter_of(at);
     let local = || {
-        let ms = i64::try_from(quarter.0).unwrap_or(i64::MAX);
-        let stamp = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+        let stamp = quarter.timestamp().unwrap_or(Timestamp::MAX);
         stamp.to_zoned(zone.clone())
     };
     let ms = |zoned: &Zoned| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
@@ -909,8 +908,7 @@ pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs,
 
 /// A time by the clock of a time zone, in a form such as `%Y-%m-%d`.
 pub fn format_time(at: TimeMs, zone: &TimeZone, form: &str) -> String {
-    let ms = i64::try_from(at.0).unwrap_or(i64::MAX);
-    let stamp = Timestamp::from_millisecond(ms).unwrap_or(Timestamp::MAX);
+    let stamp = at.timestamp().unwrap_or(Timestamp::MAX);
     stamp.to_zoned(zone.clone()).strftime(form).to_string()
 }
 

@@ -1,6 +1,5 @@
 //! Reporting periods: whole days in the tenant's time zone, named as people name them.
 
-use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use strowger_model::time::TimeMs;
@@ -8,7 +7,7 @@ pub use strowger_planning::period::FORMS;
 
 /// The start and the exclusive end of a period in one of the [`FORMS`].
 pub fn parse(text: &str, now: TimeMs, zone: &TimeZone) -> Option<(TimeMs, TimeMs)> {
-    let now = Timestamp::from_millisecond(i64::try_from(now.0).ok()?).ok()?;
+    let now = now.timestamp()?;
     let today = now.to_zoned(zone.clone()).date();
     let (first, end) = strowger_planning::period::parse(text, today)?;
     let start = |day: Date| {

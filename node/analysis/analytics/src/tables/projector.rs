@@ -149,9 +149,7 @@ impl Projector {
     }
 
     pub(super) fn local(&self, at: TimeMs) -> DateTime {
-        let stamp = i64::try_from(at.0)
-            .ok()
-            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let stamp = at.timestamp();
         self.zone.to_datetime(stamp.unwrap_or(Timestamp::MAX))
     }
 }

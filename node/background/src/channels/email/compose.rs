@@ -1,6 +1,5 @@
 //! Builds an outbound e-mail (RFC 5322).
 
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use lettre::address::{Address, Envelope};
 use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
@@ -87,9 +86,7 @@ fn citation(
         (address, name) => format!("{name} <{address}>"),
     };
     let zone = TimeZone::get(&session.site.timezone).unwrap_or(TimeZone::UTC);
-    let at = Timestamp::from_millisecond(i64::try_from(parent.at.0).ok()?)
-        .ok()?
-        .to_zoned(zone);
+    let at = parent.at.timestamp()?.to_zoned(zone);
     let date = at.strftime("%Y-%m-%d %H:%M %:z");
     // The token of another conversation would attract the answer.
     let lines = parent

@@ -177,9 +177,7 @@ fn classify(
 }
 
 fn arrival_notice(session: &Session, at: TimeMs) -> Option<String> {
-    let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?)
-        .ok()?
-        .to_zoned(session.context.zone());
+    let at = at.timestamp()?.to_zoned(session.context.zone());
     let date = at.strftime("%Y-%m-%d %H:%M");
     Some(format!(
         "This e-mail arrived on {date}, before the mailbox was connected."

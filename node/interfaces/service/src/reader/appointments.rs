@@ -33,9 +33,7 @@ struct Calendar {
 
 impl Calendar {
     fn date_of(&self, at: TimeMs) -> Date {
-        let stamp = i64::try_from(at.0)
-            .ok()
-            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let stamp = at.timestamp();
         self.zone
             .to_datetime(stamp.unwrap_or(Timestamp::MAX))
             .date()

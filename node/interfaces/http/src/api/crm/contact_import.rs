@@ -68,8 +68,7 @@ pub(crate) async fn list(
 
 /// A contact with the columns of a file. Its id has all parts of its key.
 fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
-    let at = i64::try_from(contact.at.0).ok();
-    let at = at.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    let at = contact.at.timestamp();
     let date = at.map(|at| zone.to_datetime(at).strftime("%F %T").to_string());
     let fields = [
         ("date", date.unwrap_or_default()),

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Zoned};
 use strowger_analytics::statistics::{StatsGrouping, parse_relative_time};
 use strowger_api::ops::ReplayQuery;
 use strowger_api::{Replay, ReplayContact};
@@ -89,11 +89,7 @@ fn parse_instant(text: &str, now: TimeMs, zone: &TimeZone) -> Option<TimeMs> {
 }
 
 fn zoned(at: TimeMs, zone: &TimeZone) -> Option<Zoned> {
-    Some(
-        Timestamp::from_millisecond(i64::try_from(at.0).ok()?)
-            .ok()?
-            .to_zoned(zone.clone()),
-    )
+    Some(at.timestamp()?.to_zoned(zone.clone()))
 }
 
 #[cfg(test)]

@@ -124,9 +124,7 @@ impl<'c> Planner<'c> {
 
     /// The site's wall clock.
     pub fn local(&self, at: TimeMs) -> DateTime {
-        let instant = i64::try_from(at.0)
-            .ok()
-            .and_then(|ms| Timestamp::from_millisecond(ms).ok());
+        let instant = at.timestamp();
         self.zone.to_datetime(instant.unwrap_or(Timestamp::MAX))
     }
 
