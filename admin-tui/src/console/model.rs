@@ -731,7 +731,7 @@ mod tests {
 
     fn board(at: &str, calls: u64) -> TopicResponse {
         TopicResponse::Board(Box::new(Board {
-            at: at.to_owned(),
+            at: at.into(),
             calls,
             ..Board::default()
         }))

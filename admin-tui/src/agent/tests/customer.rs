@@ -401,7 +401,7 @@ fn own_cases_stand_with_the_most_urgent_first() {
     let change = Effect::Change("case_2".to_owned(), Box::new(wish));
     assert!(step.contains(&change), "{step:?}");
     let closed = Case {
-        id: "case_2".to_owned(),
+        id: "case_2".into(),
         state: "closed".to_owned(),
         ..Case::default()
     };

@@ -228,17 +228,17 @@ mod tests {
         let fields = json!({"queue": "main", "agent": null});
         vec![
             LadderStep {
-                at: "2026-11-22T01:38:35.123456Z".to_owned(),
+                at: "2026-11-22T01:38:35.123456Z".into(),
                 kind: "message".to_owned(),
                 what: "INVITE sip:4008@demo SIP/2.0".to_owned(),
-                node: Some("node_1".to_owned()),
+                node: Some("node_1".into()),
                 from: Some("192.0.2.20:5060".to_owned()),
                 to: Some("192.0.2.10:5060".to_owned()),
                 text: Some(text.to_owned()),
                 ..LadderStep::default()
             },
             LadderStep {
-                at: "2026-11-22T01:38:35.125Z".to_owned(),
+                at: "2026-11-22T01:38:35.125Z".into(),
                 kind: "event".to_owned(),
                 what: "call.queued".to_owned(),
                 fields: fields.as_object().cloned().unwrap_or_default(),

@@ -264,20 +264,20 @@ mod tests {
     #[test]
     fn an_erasure_says_what_is_left_and_until_when() {
         let node = |name: &str, clean, down: Option<&str>| ErasureNode {
-            node: name.to_owned(),
+            node: name.into(),
             clean,
-            down_since_at: down.map(str::to_owned),
+            down_since_at: down.map(Into::into),
         };
         let backup = |place: &str, gone_at: Option<&str>| ErasureBackup {
-            node: "node_1".to_owned(),
+            node: "node_1".into(),
             place: place.to_owned(),
-            taken_at: "monday".to_owned(),
-            gone_at: gone_at.map(str::to_owned),
+            taken_at: "monday".into(),
+            gone_at: gone_at.map(Into::into),
         };
         let one = Erasure {
-            id: "erasure_1".to_owned(),
+            id: "erasure_1".into(),
             state: "gone".to_owned(),
-            gone_at: Some("noon".to_owned()),
+            gone_at: Some("noon".into()),
             calls: 3,
             held: vec!["rec_1".to_owned()],
             nodes: vec![

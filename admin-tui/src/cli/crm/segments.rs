@@ -255,7 +255,7 @@ mod tests {
             looked: 2_000,
             found: 1,
             customers: vec![SegmentMatch {
-                id: "C1".to_owned(),
+                id: "C1".into(),
                 name: "Ann".to_owned(),
                 why: vec!["money 998 > 500: yes".to_owned()],
             }],

@@ -479,14 +479,14 @@ mod tests {
     #[test]
     fn each_call_of_a_task_is_a_row() {
         let mut task = Task {
-            id: "task_1".to_owned(),
+            id: "task_1".into(),
             number: "+4930123456".to_owned(),
             consent: "box 3".to_owned(),
             ..Task::default()
         };
         assert_eq!(calls(&task).len(), 1, "nobody has called yet");
         let attempt = |call: &str| strowger_api::TaskAttempt {
-            call: call.to_owned(),
+            call: call.into(),
             ..Default::default()
         };
         task.attempts = vec![attempt("call_1"), attempt("call_2")];

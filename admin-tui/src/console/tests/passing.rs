@@ -65,7 +65,7 @@ fn taking_the_party_back_is_no_failure() {
     let effects = desk.keys("4a1005\n");
     desk.done(effects);
     let mut asking = call(1, "1771", "consulting");
-    "call_1".clone_into(&mut asking.id);
+    asking.id = "call_1".into();
     desk.answer(TopicResponse::Calls(vec![asking]));
     let effects = desk.keys("b");
     desk.done(effects);

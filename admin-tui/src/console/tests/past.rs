@@ -166,7 +166,7 @@ fn a_search_pages_and_leads_to_a_sip_message() {
 #[test]
 fn a_repeat_callers_last_abandon_is_replayed_without_an_agents_successor() {
     let mut desk = Desk::new();
-    desk.app.model.unreached[0].last_call = Some("call_12".to_owned());
+    desk.app.model.unreached[0].last_call = Some("call_12".into());
     desk.keys("9B");
     let floor = json!({ "at": ago(600), "agents": [{ "id": "agent002", "former": true, "state": "ready" }] });
     respond(

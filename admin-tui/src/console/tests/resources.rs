@@ -397,7 +397,7 @@ fn night_mode_lasts_until_the_next_change_or_toggle() {
     ] {
         let mut desk = Desk::new();
         let hours = &mut desk.app.model.hours[0];
-        hours.next_change_at = Some(ago(-3_600));
+        hours.next_change_at = Some(ago(-3_600).as_str().into());
         (hours.state, hours.night_until_toggled) = (state.to_owned(), is_toggled);
         let (first, last) = keys.split_at(keys.len() - 1);
         assert!(desk.keys(&format!(":night\n{first}")).is_empty());

@@ -37,7 +37,7 @@ fn campaign(name: &str, title: &str) -> Campaign {
         title: title.to_owned(),
         state: "calling".to_owned(),
         hours: "office".to_owned(),
-        hours_change_at: Some(ago(-7_200)),
+        hours_change_at: Some(ago(-7_200).as_str().into()),
         due: 1,
         again: 1,
         left: 2,
@@ -62,22 +62,22 @@ fn campaigns() -> Vec<Campaign> {
 
 fn task(id: &str, name: &str, state: &str) -> Task {
     let attempt = TaskAttempt {
-        call: "call_72".to_owned(),
-        at: ago(3_600),
+        call: "call_72".into(),
+        at: ago(3_600).as_str().into(),
         agent: "agent002".to_owned(),
         disposition: Some("no_answer".to_owned()),
         ..TaskAttempt::default()
     };
     Task {
-        id: id.to_owned(),
+        id: id.into(),
         campaign: "check".to_owned(),
         state: state.to_owned(),
         name: Some(name.to_owned()),
-        customer: Some("c1".to_owned()),
+        customer: Some("c1".into()),
         number: "+861062345761".to_owned(),
         why: "wants an offer".to_owned(),
-        due_at: ago(60),
-        made_at: ago(90_000),
+        due_at: ago(60).as_str().into(),
+        made_at: ago(90_000).as_str().into(),
         attempts: vec![attempt],
         ..Task::default()
     }
@@ -427,7 +427,7 @@ fn thing_that_is_not_known_yet_is_opened_first() {
     ] {
         let mut desk = Desk::new();
         let mut task = task("task_1", "Ann Lee", "due");
-        (task.case, task.customer) = (Some("case_9".to_owned()), Some("c9".to_owned()));
+        (task.case, task.customer) = (Some("case_9".into()), Some("c9".into()));
         desk.answer(TopicResponse::Task(Box::new(task)));
         desk.app.open_page(Target::new(TargetKind::Task, "task_1"));
         let target = Target::new(kind, id);
@@ -471,7 +471,7 @@ fn time_that_was_promised_before_comes_back() {
     let mut desk = Desk::new();
     let mut page = desk.app.model.cases.clone();
     let promised = ago(-5_400);
-    page.cases[0].call_back_at = Some(promised.clone());
+    page.cases[0].call_back_at = Some(promised.as_str().into());
     page.cases[0].version += 1;
     desk.answer(TopicResponse::Cases(page));
     let effects = desk.keys("Cbcall-b\n");

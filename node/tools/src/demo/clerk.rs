@@ -134,7 +134,7 @@ impl DemoDesk {
             _ => None,
         };
         Some(Action::EndTalk {
-            call: call.id.clone(),
+            call: call.id.to_string(),
             outcome: Some(words.outcome.to_owned()),
             note: words.note.map(str::to_owned),
             offer: offer.map(str::to_owned),
@@ -322,7 +322,7 @@ mod tests {
     /// A customer has called, who waits for these cases.
     fn desk(id: &str, cases: &[&str]) -> Desk {
         let case = |id: &&str| Case {
-            id: (*id).to_owned(),
+            id: (*id).into(),
             ..Case::default()
         };
         Desk {
@@ -362,7 +362,7 @@ mod tests {
             assert_eq!((outcome.as_str(), case), ("question", None));
             let mut promised = desk(ANNA, &["case_1"]);
             promised.tasks.task = Some(DeskTask {
-                case: Some("case_1".to_owned()),
+                case: Some("case_1".into()),
                 ..DeskTask::default()
             });
             let (_, case) = written(&promised, false, chance);
@@ -383,7 +383,7 @@ mod tests {
         };
         assert_eq!((opened(false), opened(true)), (20, 0));
         let case = |minute: usize| Case {
-            opened_at: format!("2026-11-22T09:{minute:02}:00.000Z"),
+            opened_at: format!("2026-11-22T09:{minute:02}:00.000Z").as_str().into(),
             ..Case::default()
         };
         let many = (0..OPEN_MAX + 2).rev().map(case).collect();

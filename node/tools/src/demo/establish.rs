@@ -270,7 +270,7 @@ mod tests {
             sip_certificate_ends_at: None,
             detail: None,
             scrubbed_at: None,
-            id: id.to_owned(),
+            id: id.into(),
             address: String::new(),
             state: state.to_owned(),
             role: role.to_owned(),

@@ -4,7 +4,7 @@ use super::*;
 
 fn node(id: &str, applied: u64, hash: &str) -> Node {
     Node {
-        id: id.to_owned(),
+        id: id.into(),
         address: "127.0.0.1".to_owned(),
         state: "up".to_owned(),
         role: "voter".to_owned(),
@@ -13,7 +13,7 @@ fn node(id: &str, applied: u64, hash: &str) -> Node {
         lag: Some(0),
         calls: 0,
         version: Some("0.1.0".to_owned()),
-        certificate_ends_at: Some("2027-03-01T00:00:00.000Z".to_owned()),
+        certificate_ends_at: Some("2027-03-01T00:00:00.000Z".into()),
         state_hash: Some(hash.to_owned()),
         witness: false,
         zone: None,
@@ -221,7 +221,7 @@ pub(super) fn cluster(backup_at: Option<&str>) -> Cluster {
         feature_level: 1,
         timezone: "UTC".to_owned(),
         country: String::new(),
-        backup_at: backup_at.map(str::to_owned),
+        backup_at: backup_at.map(Into::into),
         continuous_backup: None,
         key_saved: true,
         recordings_lost: 0,
@@ -275,7 +275,7 @@ fn unmeasured_facts_are_unknown() {
 #[test]
 fn expiring_sip_certificate_is_found() {
     let nodes = [Node {
-        sip_certificate_ends_at: Some("2026-06-20T00:00:00Z".to_owned()),
+        sip_certificate_ends_at: Some("2026-06-20T00:00:00Z".into()),
         ..node("node_1", 1, "aa")
     }];
     let at = |now: &str| certificates_last(&nodes, now.parse().expect("a time"), &TimeZone::UTC);

@@ -305,14 +305,18 @@ mod tests {
         assert_eq!(shown.state, "gone");
         let clean: Vec<_> = shown.nodes.iter().map(|node| node.clean).collect();
         assert_eq!(clean, [true, false]);
-        assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).rfc3339()));
+        assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).into()));
         let ends: Vec<_> = shown
             .backups
             .iter()
             .map(|one| one.gone_at.clone())
             .collect();
         let later = TimeMs(2 + 14 * DAY_MS).rfc3339();
-        assert_eq!(ends, [None, Some(later)], "one is by hand, one is newer");
+        assert_eq!(
+            ends,
+            [None, Some(later.as_str().into())],
+            "one is by hand, one is newer"
+        );
     }
 
     #[test]
