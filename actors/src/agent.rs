@@ -26,10 +26,8 @@ const DIAL_RETRY: Duration = Duration::from_secs(10);
 /// The same if the obstacle needs an operator, such as an extension that may not call out.
 const DIAL_RETRY_BLOCKED: Duration = Duration::from_secs(60);
 
-/// The actor of one agent.
 pub type AgentActor = EntityActor<Agent>;
 
-/// The state of an [`AgentActor`].
 pub struct Agent {
     key: TenantKey<AgentId>,
     probes: Probes,

@@ -32,7 +32,6 @@ struct Window {
     in_vain_since: Option<Instant>,
 }
 
-/// How much an arrival needs a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArrivalPriority {
     /// It comes for the first time.

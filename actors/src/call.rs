@@ -44,12 +44,10 @@ use crate::limits;
 use crate::outbox::{self, Outbox, TimedObservation};
 use crate::ports::{LegEvent, Legs};
 
-/// A message to the actor.
 #[derive(Debug)]
 pub enum CallMessage {
     /// The row may have changed, or the interval is over: compare it with the legs.
     Look,
-    /// Something happened to a leg.
     Leg(LegId, LegEvent),
     /// The call was admitted here after all, with this leg of the caller.
     Admitted(LegId),
@@ -78,9 +76,7 @@ pub enum CallMessage {
 /// Shared by all call actors of a node.
 #[derive(Clone)]
 pub struct CallContext {
-    /// The replicated state.
     pub state: SharedState,
-    /// Where commands go.
     pub commands: CommandClient,
     /// Signalling and media.
     pub legs: Arc<dyn Legs>,
@@ -88,11 +84,8 @@ pub struct CallContext {
     pub node: NodeId,
 }
 
-/// The arguments of a new call actor.
 pub struct CallStart {
-    /// The call.
     pub call: CallId,
-    /// Shared with the other call actors.
     pub context: CallContext,
     /// The caller's leg, when the call was admitted here: it is ended even if the call is over
     /// before the actor did anything with it.
@@ -101,7 +94,6 @@ pub struct CallStart {
     pub permit: Option<CallPermit>,
 }
 
-/// The state of a call actor.
 pub struct CallState {
     call: CallId,
     context: CallContext,

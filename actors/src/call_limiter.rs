@@ -20,7 +20,6 @@ pub struct CallPermit {
 }
 
 impl CallLimiter {
-    /// A limiter for at most `limit` calls at once.
     pub fn new(limit: usize) -> Self {
         Self {
             alive: Arc::default(),
@@ -50,7 +49,6 @@ impl CallLimiter {
         })
     }
 
-    /// How many permits are in use.
     pub fn in_use(&self) -> usize {
         self.alive.load(Ordering::Acquire)
     }

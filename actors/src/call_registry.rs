@@ -111,7 +111,6 @@ impl CallRegistry {
             .collect()
     }
 
-    /// True when a call has an actor here.
     pub fn contains(&self, call: CallId) -> bool {
         self.actors.contains(&call)
     }
@@ -128,7 +127,6 @@ impl CallRegistry {
         self.actors.kill_all();
     }
 
-    /// Number of call actors.
     pub fn actor_count(&self) -> usize {
         self.actors.len()
     }

@@ -9,7 +9,6 @@ use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ports::{FEATURE_LEVEL, Outcome, RequestId, SharedProposer};
 use strowger_state::SharedState;
 
-/// Why a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CommandError {
@@ -57,7 +56,6 @@ impl LevelGate {
 }
 
 impl CommandClient {
-    /// A client that proposes through `proposer`.
     pub fn new(proposer: SharedProposer) -> Self {
         Self {
             proposer,
@@ -73,7 +71,6 @@ impl CommandClient {
         self
     }
 
-    /// Proposes `command` and waits for its reply, at most `deadline`.
     pub async fn propose(
         &self,
         command: &Command,

@@ -14,7 +14,6 @@ pub type ConnectorActor = EntityActor<Connector>;
 /// Serves an account until the future is dropped. The protocols live in a higher crate.
 pub type Driver = Arc<dyn Fn(TenantKey<AccountId>) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// The state of a [`ConnectorActor`].
 pub struct Connector {
     key: TenantKey<AccountId>,
     job: Option<Job>,

@@ -30,7 +30,6 @@ use crate::wake::WakeHub;
 /// Periodic work is aligned to this grid, so that hundreds of actors share one wake-up of the runtime.
 const TICK_MS: u64 = 500;
 
-/// An alarm that an actor owns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Alarm {
     /// The carrier keeps rejecting calls; the last status line.
@@ -111,7 +110,6 @@ pub struct ActorContext {
 }
 
 impl ActorContext {
-    /// A context for `node`.
     pub fn new(
         node: NodeId,
         mode: Mode,

@@ -30,7 +30,6 @@ pub trait Entity: Send + 'static {
     }
 }
 
-/// A message to an agent, queue or trunk actor.
 pub enum Message {
     /// A row has changed, a deadline has passed, or a job has finished.
     Wake,
@@ -120,7 +119,6 @@ pub struct EntityActor<E> {
     entity: PhantomData<fn(E)>,
 }
 
-/// The state of an [`EntityActor`].
 pub struct Running<E> {
     entity: E,
     scope: Scope,

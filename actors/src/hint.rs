@@ -14,7 +14,6 @@ use crate::trunk::health::QualitySample;
 pub enum Hint {
     /// The carrier has rejected an outbound call, with this status line.
     CallRejected(CallId, String),
-    /// The carrier has accepted an outbound call.
     CallAccepted,
     /// The last minute of a trunk's audio on one node.
     Quality(NodeId, QualitySample),

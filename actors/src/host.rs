@@ -36,9 +36,7 @@ struct History {
     not_before: Option<Instant>,
 }
 
-/// All actors of a node.
 pub struct ActorHost {
-    /// Shared with the actors.
     pub context: Arc<ActorContext>,
     entities: Registry<ActorId>,
     calls: CallRegistry,
@@ -193,7 +191,6 @@ impl ActorHost {
         }
     }
 
-    /// Takes in a message of another node.
     pub fn receive(&self, envelope: Envelope) {
         match envelope {
             Envelope::Hint(id, hint) => drop(self.entities.cast(&id, Message::Hint(hint))),

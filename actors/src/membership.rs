@@ -42,7 +42,6 @@ const LEAD_LOOK: Duration = Duration::from_millis(100);
 
 /// This node's place in its cluster. The daemon implements it.
 pub trait Membership: Send + Sync + 'static {
-    /// The present incarnation of this node.
     fn incarnation(&self) -> IncarnationNumber;
 
     /// True while this node holds a lease, and so may act on its own.
@@ -82,19 +81,14 @@ pub trait Membership: Send + Sync + 'static {
 /// Carries out the duties of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct ClusterJobs {
-    /// This node.
     pub node: NodeId,
     /// Address of its API and cluster ports, as announced.
     pub address: IpAddr,
-    /// Its program version.
     pub version: &'static str,
     /// It votes, but carries no calls or recordings.
     pub witness: bool,
-    /// The replicated state.
     pub state: SharedState,
-    /// Where commands go.
     pub commands: CommandClient,
-    /// Its place in the cluster.
     pub cluster: Arc<dyn Membership>,
 }
 

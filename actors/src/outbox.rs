@@ -11,7 +11,6 @@ use tokio::time::Instant;
 /// counts as the time of the event.
 const AGE_MIN: Duration = Duration::from_millis(500);
 
-/// An observation, and when it was made.
 #[derive(Clone, Debug)]
 pub struct TimedObservation {
     at: Instant,
@@ -26,7 +25,6 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Adds an observation made now.
     pub fn push(&mut self, mut observation: Observation) {
         // Without quorum, a bot's data would fill the outbox and crowd out its result.
         let waiting = self.noted.iter_mut().skip(self.in_flight).next_back();
@@ -141,7 +139,6 @@ impl Outbox {
 }
 
 impl TimedObservation {
-    /// An observation made now.
     pub fn now(observation: Observation) -> Self {
         let at = Instant::now();
         Self { at, observation }
@@ -160,7 +157,6 @@ impl TimedObservation {
     }
 }
 
-/// The command that proposes these observations.
 pub fn observations_command(call: CallId, epoch: u32, noted: &[TimedObservation]) -> Command {
     let late = noted.iter().any(|one| one.at.elapsed() >= AGE_MIN);
     let seen = noted.iter().cloned();

@@ -8,7 +8,6 @@ use strowger_model::ids::{
 };
 use strowger_state::{State, Wake};
 
-/// The identity of an actor in the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ActorId {
     /// A configured trunk.

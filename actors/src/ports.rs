@@ -43,7 +43,6 @@ pub enum LegEvent {
     },
     /// The dialog did not survive a failover, and the phone is redialled. `Answered` or `Ended` follows.
     DialogLost,
-    /// Answering-machine detection has a result.
     Amd(strowger_model::amd::AmdResult),
     /// The carrier has responded to an automatic call.
     Carrier(strowger_model::breaker::dial::CarrierResponse),
@@ -51,9 +50,7 @@ pub enum LegEvent {
     Bot(u32, strowger_model::ivr::flow::bot::BotReport),
     /// The leg is over: the far end ended it, it failed, or we ended it and that is complete.
     Ended {
-        /// SIP Call-ID.
         sip_call_id: String,
-        /// Why it ended.
         cause: Cause,
         /// Numbers to which a phone that did not answer sends the call, best first.
         forward: Vec<String>,
@@ -116,17 +113,14 @@ pub enum DtmfRecipient {
     OtherParty,
 }
 
-/// A sound that cannot be played.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AudioMissing {
-    /// The sound.
     pub sound: RecordingId,
     /// No node of the exchange has it any more. Otherwise those that have it are only off.
     pub is_lost: bool,
 }
 
 impl AudioMissing {
-    /// The observation with which it is proposed.
     pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::SoundMissing {
             leg,
@@ -136,10 +130,8 @@ impl AudioMissing {
     }
 }
 
-/// The fate of something that the far end has spoken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AudioSaveResult {
-    /// The sound.
     pub recording: RecordingId,
     /// Two nodes have it, or as many as there are.
     pub is_safe: bool,
@@ -148,7 +140,6 @@ pub struct AudioSaveResult {
 }
 
 impl AudioSaveResult {
-    /// The observation with which it is proposed.
     pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::SoundKept {
             leg,
@@ -159,14 +150,11 @@ impl AudioSaveResult {
     }
 }
 
-/// The facts of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LegAnswer {
-    /// SIP Call-ID.
     pub sip_call_id: String,
     /// Contact URI of the far end.
     pub remote: Option<String>,
-    /// Agreed codec.
     pub codec: Codec,
     /// Everything another node needs to resume the leg: the caller's INVITE with our answer, or the
     /// dialog.
@@ -176,7 +164,6 @@ pub struct LegAnswer {
 }
 
 impl LegAnswer {
-    /// The observation with which it is proposed.
     pub fn into_observation(self, leg: LegId) -> Observation {
         Observation::LegAnswered {
             leg,
@@ -215,7 +202,6 @@ pub trait Legs: Send + Sync + 'static {
     /// committed 200 yet, that is sent. If it rang when it joined, an answer since then is reported again.
     fn resume(&self, call: &CallRow, leg: LegId, patient: bool) -> bool;
 
-    /// Sends an INVITE for an outgoing leg of `call`.
     fn invite(&self, call: &CallRow, leg: LegId);
 
     /// Tells the caller that the call rings: 180, or 183 with early media from `early`.
@@ -268,7 +254,6 @@ pub trait Legs: Send + Sync + 'static {
     /// Records these far ends from now on, and no others of their call.
     fn record(&self, _tape: &RecordedLegs) {}
 
-    /// Records a call no more.
     fn stop_recording(&self, _tape: &RecordedLegs) {}
 
     /// Waits until two nodes have what the far end of a leg has spoken into a mailbox or for a flow. The result is

@@ -22,10 +22,8 @@ use crate::hint::Update;
 /// A busy queue is evaluated at most this often. Only the peak of waiting callers follows every change.
 const INTERVAL_MS: u64 = 1_000;
 
-/// The actor of one queue.
 pub type QueueActor = EntityActor<Queue>;
 
-/// The state of a [`QueueActor`].
 pub struct Queue {
     key: TenantKey<QueueName>,
     not_before: Instant,

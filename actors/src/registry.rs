@@ -12,7 +12,6 @@ struct Index<K> {
     keys: HashMap<ActorId, K>,
 }
 
-/// Why an actor has left the registry.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exit {
     Stopped,
@@ -117,7 +116,6 @@ impl<K: Clone + Ord + Send + Sync + 'static> Registry<K> {
         self.index.read().actors.len()
     }
 
-    /// Kills all actors.
     pub fn kill_all(&self) {
         self.supervisor.kill();
     }

@@ -18,15 +18,12 @@ use crate::entity::{AlarmSlot, Entity, EntityActor, Job, Scope};
 use crate::hint::Hint;
 use crate::probe::{Probes, Target};
 
-/// The actor of one trunk.
 pub type TrunkActor = EntityActor<Trunk>;
 
 /// The desired registration of a trunk.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Registration {
-    /// The trunk.
     pub trunk: TenantKey<TrunkName>,
-    /// The account at the carrier.
     pub account: Account,
     /// The service address to register.
     pub address: IpAddr,
@@ -59,7 +56,6 @@ struct Registering {
     job: Job,
 }
 
-/// The state of a [`TrunkActor`].
 pub struct Trunk {
     key: TenantKey<TrunkName>,
     registering: Option<Registering>,

@@ -43,20 +43,17 @@ impl Waiting {
     }
 }
 
-/// Reads wake-ups that name things. One reader at a time.
 pub struct WakeReader {
     waiting: Arc<Waiting>,
 }
 
 impl WakeHub {
-    /// Wake-ups about calls.
     pub fn calls(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.calls),
         }
     }
 
-    /// Wake-ups about extensions that phones watch.
     pub fn watched_extensions(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.watched),
@@ -77,7 +74,6 @@ impl WakeHub {
         }
     }
 
-    /// Wake-ups about the files of attachments.
     pub fn attachments(&self) -> WakeReader {
         WakeReader {
             waiting: Arc::clone(&self.attachments),

@@ -15,18 +15,12 @@ use crate::wake::WakeHub;
 /// How often calls without an actor are looked for.
 const SWEEP: Duration = Duration::from_secs(2);
 
-/// The wake dispatcher of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct WakeDispatcher {
-    /// This node.
     pub node: NodeId,
-    /// The present incarnation of this node.
     pub incarnation: IncarnationNumber,
-    /// The replicated state.
     pub state: SharedState,
-    /// The actors of this node.
     pub call_registry: CallRegistry,
-    /// The call limiter.
     pub limiter: CallLimiter,
 }
 

@@ -17,9 +17,7 @@ use crate::outbox;
 
 /// A refused caller whose call may still be committed.
 pub struct Withdrawal {
-    /// Where commands go.
     pub commands: CommandClient,
-    /// The replicated state.
     pub state: SharedState,
     /// The request id under which the call was proposed.
     pub request: RequestId,

@@ -77,7 +77,6 @@ impl Client {
         })
     }
 
-    /// The same client, which gives up on what it reads only after `timeout`.
     pub fn with_read_timeout(self, timeout: Duration) -> Self {
         let patience = Some(timeout);
         Self { patience, ..self }
@@ -516,7 +515,6 @@ fn judge<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> R
     Err(failure_from_response(endpoint, status, text))
 }
 
-/// The failure for an answer with an error status.
 pub fn failure_from_response(endpoint: &Endpoint, status: u16, text: &str) -> Failure {
     let exit = match status {
         404 => Exit::NotFound,

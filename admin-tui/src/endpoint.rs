@@ -14,11 +14,9 @@ use crate::limits;
 /// One node's API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
-    /// True for https.
     pub tls: bool,
     /// Name or address, without brackets.
     pub host: String,
-    /// TCP port.
     pub port: u16,
 }
 
@@ -55,7 +53,6 @@ impl Endpoint {
         Ok(endpoint)
     }
 
-    /// True when the host is this machine.
     pub fn is_loopback(&self) -> bool {
         self.host == "localhost"
             || self
@@ -73,12 +70,10 @@ impl Endpoint {
         }
     }
 
-    /// The URL of `path` for ordinary requests.
     pub fn url(&self, path: &str) -> String {
         format!("{self}{path}")
     }
 
-    /// The URL of `path` for WebSockets.
     pub fn ws_url(&self, path: &str) -> String {
         let scheme = if self.tls { "wss" } else { "ws" };
         format!("{scheme}://{}{path}", self.authority())

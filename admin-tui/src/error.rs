@@ -9,13 +9,10 @@ use thiserror::Error;
 /// The exit codes scripts rely on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Done.
     Done = 0,
     /// Refused by the exchange, or a check found something wrong.
     Refused = 1,
-    /// The command line is wrong.
     Usage = 2,
-    /// The requested item does not exist.
     NotFound = 3,
     /// No node answered in time.
     Unreachable = 4,
@@ -23,26 +20,18 @@ pub enum Exit {
     InvalidFile = 5,
 }
 
-/// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq, Error)]
 #[non_exhaustive]
 pub enum Failure {
-    /// The command line is wrong.
     #[error("usage: {what}")]
     Usage {
-        /// The mistake.
         what: String,
         /// How to correct it.
         next: String,
     },
     /// A URL that this program refuses to use.
     #[error("invalid API URL {url}: {why}")]
-    Address {
-        /// The URL as given.
-        url: String,
-        /// The reason.
-        why: &'static str,
-    },
+    Address { url: String, why: &'static str },
     /// No node accepted the connection.
     #[error("no node reachable: {tried}")]
     NoNode {
@@ -51,12 +40,7 @@ pub enum Failure {
     },
     /// A request was sent and no answer came.
     #[error("no response from {url}: {why}")]
-    NoAnswer {
-        /// The node asked.
-        url: String,
-        /// The error.
-        why: String,
-    },
+    NoAnswer { url: String, why: String },
     /// The node answered with an error.
     #[error("{0}", problem.what)]
     Answered {
@@ -69,16 +53,10 @@ pub enum Failure {
     },
     /// The answer does not fit this version of the interface.
     #[error("invalid response from {url}: {why}")]
-    Garbled {
-        /// The node asked.
-        url: String,
-        /// The fault in the answer.
-        why: String,
-    },
+    Garbled { url: String, why: String },
     /// The site file cannot be read or is no TOML.
     #[error("site file: {what}")]
     Site {
-        /// The fault.
         what: String,
         /// File and line.
         place: String,
@@ -86,7 +64,6 @@ pub enum Failure {
     /// A file named by the site file is missing or too large.
     #[error("attachment: {what}")]
     Attachment {
-        /// The fault.
         what: String,
         /// File and line that name it.
         place: String,
@@ -94,7 +71,6 @@ pub enum Failure {
     /// A table of customers or records cannot be read, or the file of refused lines cannot be written.
     #[error("customers: {what}")]
     CustomerFile {
-        /// The fault.
         what: String,
         /// File and line.
         place: String,
@@ -104,23 +80,16 @@ pub enum Failure {
     Unwritten {
         /// The file.
         what: String,
-        /// The fault.
         why: String,
         /// How to avoid it.
         next: String,
     },
     /// The token or CA file cannot be used.
     #[error("{}: {why}", path.display())]
-    Secret {
-        /// The file.
-        path: PathBuf,
-        /// The fault in it.
-        why: String,
-    },
+    Secret { path: PathBuf, why: String },
     /// The CA of a node is not the one that the operator knows.
     #[error("the CA of {url} has the fingerprint {found}")]
     Untrusted {
-        /// The node.
         url: String,
         /// The fingerprint of its CA.
         found: String,
@@ -135,22 +104,13 @@ pub enum Failure {
     },
     /// A node that is being drained still has calls at the end of the time allowed.
     #[error("{node} has {calls} calls")]
-    Draining {
-        /// The node.
-        node: String,
-        /// Number of its calls.
-        calls: u64,
-    },
+    Draining { node: String, calls: u64 },
     /// A command needs a terminal.
     #[error("terminal: {why}")]
-    Terminal {
-        /// The reason.
-        why: String,
-    },
+    Terminal { why: String },
 }
 
 impl Failure {
-    /// A usage error and its remedy.
     pub fn usage(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self::Usage {
             what: what.into(),
@@ -172,7 +132,6 @@ impl Failure {
         Self::Terminal { why: why.into() }
     }
 
-    /// The exit code.
     pub fn exit(&self) -> Exit {
         match self {
             Self::Usage { .. } | Self::Address { .. } | Self::Terminal { .. } => Exit::Usage,
@@ -274,10 +233,8 @@ impl Failure {
     }
 }
 
-/// The words for a file that is not there.
 const NO_FILE: &str = "no such file";
 
-/// Why a file cannot be read, in words.
 pub fn describe_read_error(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => NO_FILE.to_owned(),

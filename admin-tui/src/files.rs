@@ -42,10 +42,8 @@ const ELSEWHERE: &str = "other.token.nodes";
 /// Longest answer that is read; it holds two paths.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 
-/// The files to use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CredentialFiles {
-    /// The access token.
     pub token: Option<PathBuf>,
     /// The certificate of the cluster's CA.
     pub ca: Option<PathBuf>,
@@ -75,7 +73,6 @@ struct NodePart {
 pub struct CachedNodes {
     /// All nodes, those included that were named then.
     pub nodes: Vec<Endpoint>,
-    /// How long ago that was.
     pub age: Duration,
 }
 

@@ -11,7 +11,6 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a write with an unknown outcome is retried: longer than a failover. Then the user must check the state.
 pub const RETRY_PERIOD: Duration = Duration::from_secs(10);
 
-/// The pause before each of these retries.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// How long a node may take to say whether it honours idempotency keys. Then the next one is asked.
@@ -55,7 +54,6 @@ pub const CASES_SHOWN: usize = 200;
 /// Cases among which a filter looks; the exchange gives no more at once.
 pub const CASES_FILTERED: usize = 1_000;
 
-/// Recordings that the console lists.
 pub const RECORDINGS_SHOWN: usize = 200;
 
 /// Calls with an outcome that the console lists.
@@ -67,10 +65,8 @@ pub const MESSAGES_SHOWN: u32 = 20;
 /// Characters that it shows of each.
 pub const MESSAGE_CHARACTERS_SHOWN: usize = 2_000;
 
-/// Tasks of a campaign that the console lists.
 pub const TASKS_SHOWN: usize = 200;
 
-/// Customers of a segment that the console lists.
 pub const MEMBERS_SHOWN: usize = 100;
 
 /// People whom the console names in a dry run of a campaign.
@@ -115,7 +111,6 @@ pub const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Longest event that is read; a longer one ends the stream.
 pub const EVENT_BYTES_MAX: usize = 1024 * 1024;
 
-/// Largest site file.
 pub const SITE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Largest file of extensions to import; larger ones are refused unread.
@@ -124,7 +119,6 @@ pub const EXTENSIONS_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Largest total size of the files that a site file names: 12 minutes of CD-quality WAV.
 pub const ATTACHMENTS_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
-/// Largest token or CA file.
 pub const SECRET_BYTES_MAX: u64 = 64 * 1024;
 
 /// Letters read as the answer to a question; further ones are ignored.
@@ -193,7 +187,6 @@ pub const IMPORT_ROWS: usize = 1_000;
 /// How long an import tries to find a node that accepts its rows before it gives up.
 pub const IMPORT_PATIENCE: Duration = Duration::from_secs(60);
 
-/// Pause between two attempts of an import.
 pub const IMPORT_RETRY: Duration = Duration::from_millis(500);
 
 /// Rows of an import with a doubt that are named; further ones are only counted.
@@ -208,7 +201,6 @@ pub const WATCH_PAUSE: Duration = Duration::from_secs(2);
 /// Most calls that are listed behind a figure; further ones are left out, with a word.
 pub const FIGURE_CALLS_MAX: usize = 10_000;
 
-/// Call records requested at a time.
 pub const RECORDS_PAGE: usize = 1_000;
 
 /// `cdr export` says on a terminal how far it is each time it has written this many records.

@@ -75,10 +75,8 @@ pub enum Kind {
     Names,
 }
 
-/// A column.
 #[derive(Clone, Debug)]
 pub struct Column {
-    /// The heading.
     pub heading: String,
     /// Its width in letters.
     pub width: u8,
@@ -105,12 +103,10 @@ impl Column {
 pub struct Layout {
     /// The name of the sheet.
     pub name: String,
-    /// Its columns.
     pub columns: Vec<Column>,
 }
 
 impl Layout {
-    /// That of call records.
     fn calls() -> Self {
         Self {
             name: "Calls".to_owned(),

@@ -22,7 +22,6 @@ use crate::limits;
 trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
 
-/// An open event stream.
 pub struct EventStream {
     socket: WebSocketStream<Box<dyn Wire>>,
     url: String,
@@ -30,7 +29,6 @@ pub struct EventStream {
     heard_at: Instant,
 }
 
-/// A message from the stream.
 #[derive(Debug)]
 pub enum StreamItem {
     /// An event, with its original JSON.

@@ -205,7 +205,6 @@ impl<In: Transport> Connector<In> for TlsLayer {
     }
 }
 
-/// A connection with TLS.
 pub struct TlsTransport {
     buffers: LazyBuffers,
     stream: StreamOwned<ClientConnection, TransportAdapter>,

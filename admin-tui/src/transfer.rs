@@ -11,7 +11,6 @@ pub struct Transfer {
     asks_first: bool,
 }
 
-/// The end of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransferResult {
     /// Somebody has answered, or the party has a place in a queue.
@@ -55,7 +54,6 @@ impl Transfer {
     }
 }
 
-/// The reason for a transfer whose call has ended before it did.
 pub const CALL_OVER: &str = "the call has ended";
 
 /// The reason why a transfer has failed with this SIP status.

@@ -17,7 +17,6 @@ use crate::raft::{InternalCommand, InternalReply};
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, decode, encode, verify_checksum};
 
-/// A join token as the cluster knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Token")]
 pub(crate) struct JoinTokenRow {
@@ -123,7 +122,6 @@ pub fn pending_joins(
 /// A token with its key.
 type Kept = (Box<[u8]>, JoinTokenRow);
 
-/// Every token.
 fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
     let prefix = keys::internal_row(group, b"token/");
     let mut options = rocksdb::ReadOptions::default();

@@ -41,11 +41,9 @@ use crate::transport::wire::StreamKind;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Seen")]
 pub struct HighWaterMark {
-    /// Its incarnation.
     incarnation: IncarnationNumber,
     /// A random number of each process. It shows when one incarnation number is used twice.
     process: u64,
-    /// Its vote.
     vote: Option<Vote>,
     /// The last entry that it knew to be committed and had on disk.
     committed: Option<LogId>,
@@ -63,7 +61,6 @@ pub struct AmnesiaReport {
     of_you: Option<HighWaterMark>,
 }
 
-/// The answer to a reported position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AmnesiaAnswer")]
 pub enum AmnesiaResponse {

@@ -24,7 +24,6 @@ use crate::{Cluster, beat, limits};
 pub enum Unavailable {
     /// It has stopped voting and serving.
     Fenced {
-        /// The error code.
         code: String,
         /// The cause, without keys or paths.
         cause: String,
@@ -33,21 +32,17 @@ pub enum Unavailable {
     Empty,
     /// It is applying the entries that it missed.
     Replaying {
-        /// Its applied index.
         applied: u64,
         /// The index that it has to reach.
         target: u64,
     },
-    /// It is receiving a snapshot.
     Receiving {
-        /// Received so far.
         bytes: u64,
     },
     /// It is installing that snapshot.
     Installing,
     /// `strowgerd repair` is copying the leader's rows.
     Repairing {
-        /// Copied so far.
         rows: u64,
         /// The leader's estimate of all rows.
         total: u64,

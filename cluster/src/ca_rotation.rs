@@ -25,7 +25,6 @@ use crate::{Cluster, Liveness, admission, beat, limits};
 /// The version of each member's [`CaSet`]; `None` without a response.
 pub type CaVersions = BTreeMap<NodeNumber, Option<u64>>;
 
-/// A request between members.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum CaRequest {
     /// Changes nothing.
@@ -38,7 +37,6 @@ pub enum CaRequest {
     Step { step: CaStep, force: bool },
 }
 
-/// The response to any [`CaRequest`].
 #[derive(Serialize, Deserialize)]
 pub enum CaResponse {
     /// The version that the node has stored.
@@ -86,7 +84,6 @@ impl Cluster {
 }
 
 impl Core {
-    /// Answers a member.
     pub async fn serve_ca(self: &Arc<Self>, request: CaRequest) -> CaResponse {
         let result = match request {
             CaRequest::Step { step, force } => self.coordinate_ca_step(step, force).await,

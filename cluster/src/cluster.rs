@@ -44,7 +44,6 @@ use crate::transport::wire::StreamKind;
 use crate::transport::{ServeFuture, Transport};
 use crate::{admission, amnesia, availability, membership, propose, wipe};
 
-/// The priority class of a daemon's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestPriority {
     /// Small and urgent requests.
@@ -196,7 +195,6 @@ impl Cluster {
         &self.core.applier
     }
 
-    /// This node's number.
     pub fn node(&self) -> NodeNumber {
         self.core.node
     }
@@ -206,12 +204,10 @@ impl Cluster {
         self.core.incarnation
     }
 
-    /// The cluster's id.
     pub fn cluster_id(&self) -> ClusterId {
         self.core.identity.cluster
     }
 
-    /// The cluster's name.
     pub fn name(&self) -> &str {
         &self.core.identity.name
     }
@@ -221,7 +217,6 @@ impl Cluster {
         Arc::new(StoredRows::new(self.core.store.clone(), self.core.group))
     }
 
-    /// Watches the last applied index.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.core.outputs.applied.subscribe()
     }
@@ -321,7 +316,6 @@ impl Cluster {
         });
     }
 
-    /// The reason why this node is fenced off, if it is.
     pub fn fence_reason(&self) -> Option<FenceReason> {
         self.core.fence_reason()
     }
@@ -362,7 +356,6 @@ impl Cluster {
         found.unwrap_or_default()
     }
 
-    /// Figures of agreement and storage.
     pub fn stats(&self) -> ClusterStats {
         self.core.stats()
     }
@@ -490,7 +483,6 @@ impl Cluster {
         wipe::has_pending_wipe(&self.core.store)
     }
 
-    /// Sets the handler for requests from other daemons.
     pub fn set_handler(&self, handler: Arc<dyn PeerHandler>) {
         self.core.handler.store(Some(Arc::new(handler)));
     }

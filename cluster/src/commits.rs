@@ -16,7 +16,6 @@ pub struct CommitHistogram {
     sum_us: AtomicU64,
 }
 
-/// The counts at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommitStats {
     /// Commits by class of their time; the last class has no limit.
@@ -26,7 +25,6 @@ pub struct CommitStats {
 }
 
 impl CommitHistogram {
-    /// Counts a commit.
     pub fn record(&self, took: Duration) {
         let fits = |bound: &u64| took <= Duration::from_millis(*bound);
         let class = BOUNDS_MS.iter().position(fits).unwrap_or(BOUNDS_MS.len());
@@ -37,7 +35,6 @@ impl CommitHistogram {
         self.sum_us.fetch_add(took, Ordering::Relaxed);
     }
 
-    /// The counts so far.
     pub fn stats(&self) -> CommitStats {
         let mut figures = CommitStats {
             sum_us: self.sum_us.load(Ordering::Relaxed),

@@ -11,7 +11,6 @@ use strowger_port::{FEATURE_LEVEL, NodeNumber};
 use crate::core::Core;
 use crate::event::FenceReason;
 
-/// The program that a node runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Build {
     /// As `--version` prints it.

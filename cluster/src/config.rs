@@ -13,10 +13,8 @@ use strowger_port::time::ClockStep;
 
 use crate::Build;
 
-/// Timing of agreement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Shortest election timeout.
     pub election_min: Duration,
     /// Longest election timeout; also a follower's lease for its leader.
     pub election_max: Duration,
@@ -60,7 +58,6 @@ impl Timing {
     };
 }
 
-/// Configuration of [`crate::Cluster::open`].
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
     /// The program of this node. Peers with an incompatible one are refused.
@@ -74,7 +71,6 @@ pub struct ClusterConfig {
     /// New addresses of machines, by the old ones. Needed when all machines moved while no node
     /// ran: each then knows only where the others were.
     pub moved: BTreeMap<IpAddr, IpAddr>,
-    /// Timing of agreement.
     pub timing: Timing,
     /// How long the leader waits for further proposals before it writes an entry. With zero an
     /// entry starts at once, and later proposals gather while it is being written.
@@ -98,7 +94,6 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Defaults for a node with its data at `data_dir`, reached at `address`.
     pub fn new(data_dir: impl Into<PathBuf>, address: SocketAddr) -> Self {
         Self {
             build: Build::default(),

@@ -17,7 +17,6 @@ use crate::raft::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotWriter, e
 use crate::store::Family;
 use crate::store::keys::{self, GroupId};
 
-/// The log position of a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename = "Taken")]
 pub struct CopyPosition {
@@ -36,7 +35,6 @@ pub struct RowsCopy {
     pin: PinnedView,
 }
 
-/// Some of the copied rows.
 pub struct CopiedRows(Chunk);
 
 impl Cluster {
@@ -56,7 +54,6 @@ impl Cluster {
 }
 
 impl RowsCopy {
-    /// The log position of the copy.
     pub fn position(&self) -> CopyPosition {
         self.taken
     }
@@ -71,7 +68,6 @@ impl RowsCopy {
 }
 
 impl CopiedRows {
-    /// Number of rows.
     pub fn rows(&self) -> u64 {
         u64::try_from(self.0.rows.len()).unwrap_or(u64::MAX)
     }
@@ -91,7 +87,6 @@ impl CopiedRows {
         })
     }
 
-    /// The value of a row, if it is among these.
     pub fn find(&self, table: Table, key: &[u8]) -> Option<&[u8]> {
         let full = keys::row(GroupId::FIRST, table, key);
         let mut rows = self.0.rows.iter();
@@ -102,7 +97,6 @@ impl CopiedRows {
     }
 }
 
-/// A file of copied rows.
 pub struct RowsFile(SnapshotWriter);
 
 impl RowsFile {

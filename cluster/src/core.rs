@@ -225,7 +225,6 @@ impl Core {
         });
     }
 
-    /// Figures for the daemon.
     pub fn stats(&self) -> ClusterStats {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -259,7 +258,6 @@ impl Core {
         }
     }
 
-    /// Answers a request for a lease.
     pub fn grant_lease(&self, from: NodeNumber, request: &LeaseRequest) -> LeaseResponse {
         let heard = self
             .peers
@@ -280,7 +278,6 @@ impl Core {
         }
     }
 
-    /// Waits until this node learns that `leader` is not the leader any more.
     pub async fn wait_leader_change(&self, leader: NodeNumber) {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_and_update().current_leader == Some(leader) {
@@ -327,7 +324,6 @@ impl Core {
     }
 }
 
-/// A lease that the leader granted.
 struct Granted {
     leader: NodeNumber,
     sent: BootTime,
@@ -598,7 +594,6 @@ pub async fn watch_disk_stalls(core: Arc<Core>) {
     }
 }
 
-/// Fences this node off when the store reports a fault.
 pub async fn watch_store_faults(core: Arc<Core>) {
     let mut fault = core.store.error_latch().watch();
     loop {

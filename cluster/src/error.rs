@@ -7,7 +7,6 @@ use strowger_port::NodeNumber;
 
 use crate::event::FenceReason;
 
-/// Reading or writing the store failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
@@ -27,21 +26,16 @@ pub enum StoreError {
         /// The decoder's error.
         why: String,
     },
-    /// The storage engine failed.
     #[error("the storage engine failed: {0}")]
     Engine(#[from] rocksdb::Error),
-    /// A file operation failed.
     #[error("{path}: {source}")]
     File {
-        /// The file.
         path: PathBuf,
-        /// The system's error.
         source: std::io::Error,
     },
     /// The rows or a committed entry have a feature level that this program does not support.
     #[error("unsupported feature level {0}")]
     Beyond(u32),
-    /// The store has been closed.
     #[error("the store is closed")]
     Closed,
 }
@@ -67,32 +61,21 @@ impl StoreError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentityError {
-    /// There is no identity in this directory.
     #[error("SW0410: no node identity in {0}")]
     Missing(PathBuf),
-    /// There already is one.
     #[error("SW0411: {0} already contains a node identity")]
     Exists(PathBuf),
     /// A file of the identity cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The file.
         path: PathBuf,
-        /// The system's error.
         source: std::io::Error,
     },
-    /// A file of the identity is damaged.
     #[error("SW0412: identity file {path} is corrupt: {why}")]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// The fault in it.
-        why: String,
-    },
+    Damaged { path: PathBuf, why: String },
     /// The data directory needs a migration.
     #[error("SW0413: the data in {0} is in the older postcard format")]
     Postcard(PathBuf),
-    /// A certificate could not be made.
     #[error("cannot generate a certificate: {0}")]
     Certificate(String),
     /// A name or number is outside what certificates carry.
@@ -100,35 +83,26 @@ pub enum IdentityError {
     Invalid(String),
 }
 
-/// [`crate::Cluster::open`] failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
     /// Another daemon runs on the same data.
     #[error("SW0420: {0} is locked by another daemon")]
     Locked(PathBuf),
-    /// The identity is missing or damaged.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The store cannot be opened.
     #[error("SW0421: cannot open the store: {0}")]
     Store(#[from] StoreError),
     /// A snapshot was being installed when the node stopped and its file is gone or
     /// damaged, so the rows are incomplete.
     #[error("SW0422: cannot resume an interrupted snapshot installation ({why})")]
-    Unrepairable {
-        /// The fault in the snapshot file.
-        why: String,
-    },
+    Unrepairable { why: String },
     /// The cluster port is taken.
     #[error("SW0423: cannot bind cluster port {address}: {source}")]
     Bind {
-        /// The address.
         address: SocketAddr,
-        /// The system's error.
         source: std::io::Error,
     },
-    /// TLS refused the identity.
     #[error("SW0424: cannot use the node identity for TLS: {0}")]
     Tls(String),
     /// The store is older than the node's identity files say, or was lost.
@@ -153,23 +127,18 @@ pub enum OpenError {
     Agreement(String),
 }
 
-/// Joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum JoinError {
-    /// The token cannot be read.
     #[error("SW0430: invalid join token: {0}")]
     Malformed(String),
     /// The cluster does not know the token.
     #[error("SW0431: unknown join token")]
     Wrong,
-    /// The token was used before.
     #[error("SW0432: this join token has already been used")]
     Used,
-    /// The token is too old.
     #[error("SW0433: this join token has expired")]
     Expired,
-    /// The requested node number is taken.
     #[error("SW0434: node ID {0} is already in use")]
     NodeTaken(NodeNumber),
     /// The token was made for another number than the node file names.
@@ -177,37 +146,25 @@ pub enum JoinError {
     OtherNode(NodeNumber),
     /// The host that answered does not belong to the cluster of the token.
     #[error("SW0435: {address} is not in the cluster that issued this token: {why}")]
-    Foreign {
-        /// Address of that host.
-        address: String,
-        /// The reason.
-        why: String,
-    },
+    Foreign { address: String, why: String },
     /// No member of the token could be reached.
     #[error("SW0436: no cluster member is reachable: {0}")]
     Unreachable(String),
-    /// The cluster has no quorum, so it can admit nobody.
     #[error("SW0437: the cluster has no quorum")]
     NoQuorum,
-    /// The member refused for another reason.
     #[error("SW0438: join rejected: {0}")]
     Refused(String),
-    /// Writing the identity failed.
     #[error(transparent)]
     Identity(#[from] IdentityError),
 }
 
-/// A change of members failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MemberError {
-    /// There is no such member.
     #[error("node {0} is not a member")]
     Unknown(NodeNumber),
-    /// The last voter cannot be removed.
     #[error("node {0} is the last voter")]
     LastVoter(NodeNumber),
-    /// The cluster has no quorum.
     #[error("the cluster has no quorum")]
     NoQuorum,
     /// Agreement refused.
@@ -215,7 +172,6 @@ pub enum MemberError {
     Refused(String),
 }
 
-/// A step of a CA rotation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum CaError {
     /// These members are down, or have not stored the previous step.
@@ -252,39 +208,26 @@ fn node_names(nodes: &[NodeNumber]) -> String {
     names.join(", ")
 }
 
-/// A request to another node failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
     /// There is no such member, or its address is not known.
     #[error("unknown node {0}")]
     Unknown(NodeNumber),
-    /// The peer cannot be reached.
     #[error("node {node} is unreachable: {why}")]
-    Unreachable {
-        /// The peer.
-        node: NodeNumber,
-        /// The transport's error.
-        why: String,
-    },
+    Unreachable { node: NodeNumber, why: String },
     /// No answer before the deadline; the peer may have acted.
     #[error("request to node {0} timed out")]
     Timeout(NodeNumber),
     /// The peer's handler refused.
     #[error("node {node} rejected the request: {why}")]
-    Refused {
-        /// The peer.
-        node: NodeNumber,
-        /// The reason it gave.
-        why: String,
-    },
+    Refused { node: NodeNumber, why: String },
     /// The request or answer is larger than the limit.
     #[error("the message exceeds {0} bytes")]
     TooLarge(usize),
     /// The queue of one-way messages for this peer is full.
     #[error("the send queue for node {0} is full")]
     QueueFull(NodeNumber),
-    /// This node is closing.
     #[error("this node is shutting down")]
     Closed,
 }

@@ -12,16 +12,12 @@ use crate::commits::CommitStats;
 /// Whether a peer is alive, as far as this node knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
-    /// The peer answers.
     Alive {
         /// The incarnation that answers: a number that rises with each start of a node.
         incarnation: IncarnationNumber,
     },
     /// The peer has stopped answering; it may be dead, cut off or slow.
-    Suspect {
-        /// Start of the silence.
-        since: Instant,
-    },
+    Suspect { since: Instant },
     /// The peer may not act any more, and may be declared down: its process has ended, or its lease
     /// has run out.
     Dead {
@@ -81,76 +77,52 @@ pub enum FenceReason {
         /// The level that differs.
         level: u32,
     },
-    /// This node was removed from the cluster.
     #[error("SW0404: this node was removed from the cluster")]
     Removed,
 }
 
-/// An event of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterEvent {
     /// The leader changed; `node` is `None` while there is none.
-    Leader {
-        /// The leader.
-        node: Option<NodeNumber>,
-        /// Its term.
-        term: u64,
-    },
-    /// A peer's liveness changed.
+    Leader { node: Option<NodeNumber>, term: u64 },
     Liveness {
-        /// The peer.
         node: NodeNumber,
-        /// Its present state.
         liveness: Liveness,
     },
     /// A peer will be reported as silent within a tenth of a second, unless it is heard of again. It may still act:
     /// this is only a reason to get ready.
-    Fading {
-        /// The peer.
-        node: NodeNumber,
-    },
+    Fading { node: NodeNumber },
     /// Members, their roles or addresses changed.
     Membership,
     /// This node stopped voting and serving.
     FencedOff(FenceReason),
 }
 
-/// Role of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Votes, and counts for the quorum.
     Voter,
     /// Receives the log but does not vote (yet).
     Learner,
 }
 
-/// A member of the cluster as this node knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its number.
     pub node: NodeNumber,
     /// The address that other nodes dial.
     pub address: String,
-    /// Voter or learner.
     pub role: Role,
-    /// True for the leader.
     pub leader: bool,
-    /// Whether it is alive.
     pub liveness: Liveness,
     /// Number of entries it lacks from the leader's log; known only on the leader.
     pub lag: Option<u64>,
 }
 
-/// Figures of agreement and storage on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterStats {
-    /// Present term.
     pub term: u64,
-    /// Present leader.
     pub leader: Option<NodeNumber>,
     /// Last log index applied here.
     pub applied: u64,
-    /// Last log index appended here.
     pub last_log: u64,
     /// Number of entries that each follower lacks (only on the leader).
     pub lag: Vec<(NodeNumber, u64)>,

@@ -30,7 +30,6 @@ struct Queue {
     is_closed: bool,
 }
 
-/// A summary of the waiting proposals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProposalLoad {
     proposals: usize,
@@ -90,12 +89,10 @@ impl ProposalQueue {
         true
     }
 
-    /// The proposals that wait now.
     pub fn load(&self) -> ProposalLoad {
         self.queue.lock().load
     }
 
-    /// Waits until there is a proposal.
     pub async fn wait_nonempty(&self) {
         self.wait(|load| load.proposals > 0).await;
     }

@@ -28,7 +28,6 @@ pub const COMPANY_WAIT: Duration = Duration::from_millis(10);
 /// and how long it waits there for one with which it can share an entry.
 pub const ENTRY_COMPANY_WAIT: Duration = Duration::from_millis(30);
 
-/// Minimum interval between samples of CPU utilisation.
 pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// CPU utilisation from which the leader delays entries to batch more proposals.
 pub const CPU_SATURATED: f64 = 0.85;
@@ -310,7 +309,6 @@ pub const CA_PUSH_INTERVAL: Duration = Duration::from_secs(2);
 /// A connection of a retired CA stays open this long after its replacement, for requests in flight.
 pub const RETIRED_CONNECTION_DRAIN: Duration = Duration::from_secs(3);
 
-/// Longest validity of a join token.
 pub const TOKEN_TTL_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Join tokens kept. Beyond it the oldest expired ones are deleted; if there are none, new tokens

@@ -23,7 +23,6 @@ struct Guest {
     sent_away: CancellationToken,
 }
 
-/// One slot; it is free again when this is dropped.
 pub struct PreAuthSlot {
     lobby: Arc<PreAuthLimiter>,
     sent_away: CancellationToken,

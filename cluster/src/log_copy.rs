@@ -13,11 +13,9 @@ use crate::raft::{Entry, LogId, Payload};
 /// A log entry with commands for the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEntry {
-    /// Its log index.
     pub index: u64,
     /// The leader's timestamp.
     pub stamp_ms: u64,
-    /// The commands.
     pub proposals: Vec<Proposal>,
 }
 

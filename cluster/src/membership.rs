@@ -26,11 +26,9 @@ use crate::transport::wire::StreamKind;
 pub struct Hello {
     /// The address at which other nodes dial it.
     pub address: String,
-    /// Its incarnation.
     pub incarnation: IncarnationNumber,
 }
 
-/// The answer to a node's announcement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename = "HelloAnswer")]
 pub enum HelloResponse {
@@ -38,9 +36,7 @@ pub enum HelloResponse {
     Known,
     /// Ask this node, which is the leader.
     Leader(NodeNumber, String),
-    /// There is no leader at present.
     NoLeader,
-    /// The node was removed from the cluster.
     Removed,
 }
 
@@ -51,7 +47,6 @@ const PROMOTION_PAUSE: Duration = Duration::from_millis(200);
 const HELLO_PAUSE: Duration = Duration::from_millis(200);
 
 impl Core {
-    /// The members as this node knows them.
     pub fn members(&self) -> Vec<Member> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -89,7 +84,6 @@ impl Core {
         members
     }
 
-    /// Answers a node that has started.
     pub async fn handle_hello(
         &self,
         from: NodeNumber,
@@ -279,7 +273,6 @@ impl Core {
         heir.map(|member| member.node)
     }
 
-    /// True when `node` was removed from the cluster.
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
         crate::admission::is_removed(&self.store, self.group, node).unwrap_or_else(|error| {
             // This fences the node. A peer that was told it had been removed would shut down.

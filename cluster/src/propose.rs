@@ -31,7 +31,6 @@ use crate::liveness::BootTime;
 use crate::raft::{EntryData, InternalCommand, InternalReply, Payload, Replies};
 use crate::transport::wire::StreamKind;
 
-/// Result of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Answer")]
 pub enum ProposalResult {
@@ -46,20 +45,16 @@ pub enum ProposalResult {
     Uncertain,
 }
 
-/// How soon a proposal has to go on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Haste")]
 pub enum ProposalPriority {
-    /// As soon as possible.
     Now,
     /// Together with another one, if one comes soon.
     InCompany,
 }
 
-/// Where a proposal comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposalOrigin {
-    /// This node.
     Here(ProposalPriority),
     /// This node as the leader, and calls are silent until it is committed. It is tried once and never
     /// forwarded: under another leader the reason for it may be gone.
@@ -69,7 +64,6 @@ pub enum ProposalOrigin {
 }
 
 impl ProposalOrigin {
-    /// How soon a proposal from there has to go on its way.
     pub fn priority(self) -> ProposalPriority {
         match self {
             Self::Here(haste) | Self::Forwarded(haste) => haste,
@@ -83,10 +77,8 @@ impl ProposalOrigin {
     }
 }
 
-/// A proposal waiting for its turn.
 pub struct PendingProposal {
     proposal: Proposal,
-    /// Where it comes from.
     pub origin: ProposalOrigin,
     state: Arc<AtomicU8>,
     asker: Asker,
@@ -129,7 +121,6 @@ const GIVEN_UP: u8 = 2;
 /// Longest time for one attempt on the leader; after it the result counts as uncertain.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 
-/// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 impl Core {
@@ -151,7 +142,6 @@ impl Core {
             .await
     }
 
-    /// A new request id.
     pub fn next_request(&self) -> RequestId {
         RequestId {
             node: self.node,
@@ -238,7 +228,6 @@ impl Core {
         }
     }
 
-    /// Handles proposals that another node forwarded to this leader.
     pub async fn propose_forwarded(
         &self,
         (haste, proposals): (ProposalPriority, Vec<Proposal>),

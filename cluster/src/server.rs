@@ -43,7 +43,6 @@ fn reply<T: Serialize, E: std::fmt::Display>(answer: Result<T, E>) -> Result<Vec
 type Never = std::convert::Infallible;
 
 impl Core {
-    /// This node's identity for the death watch.
     pub fn watch_identity(&self) -> WatchIdentity {
         let ours = Greeting {
             cluster: self.identity.cluster,

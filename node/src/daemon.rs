@@ -243,7 +243,6 @@ impl NodeFacade for Calls {
     }
 }
 
-/// A node that runs.
 struct Node {
     cluster: Cluster,
     telephony: Telephony,

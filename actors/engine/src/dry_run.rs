@@ -13,10 +13,8 @@ use strowger_model::time::TimeMs;
 
 use crate::Engine;
 
-/// What one command did.
 #[derive(Debug)]
 pub struct DryRun {
-    /// Its reply.
     pub reply: Reply,
     /// The calls that changed or ended.
     pub calls: Vec<CallId>,

@@ -102,7 +102,6 @@ impl Engine {
         wakes
     }
 
-    /// Reads the state from `rows`.
     pub(crate) fn load(rows: &dyn RowsRead) -> Self {
         let mut state = State::default();
         if let Some(meta) = rows.get(Table::Meta, META_KEY) {
@@ -127,7 +126,6 @@ impl Engine {
         engine
     }
 
-    /// Rebuilds what is derived from rows.
     fn derive(&mut self) {
         let indexes = self.indexes();
         (self.state.moved, self.state.joined) = (indexes.moved, indexes.joined);
@@ -146,7 +144,6 @@ impl Engine {
         self.state.conversation_index = self.derived_conversation_index();
     }
 
-    /// Rebuilds the indexes that contain instants.
     pub(crate) fn reindex_times(&mut self) {
         self.state.lines = self.indexes().lines;
         self.state.callback_index = CallbackIndex::from_rows(self.state.callbacks.values());

@@ -130,7 +130,6 @@ impl Engine {
         calls.map(|call| call.id)
     }
 
-    /// Releases everything that is quarantined.
     pub(crate) fn clear_quarantine(&mut self) {
         while let Some(kind) = self.state.quarantine.keys().next().cloned() {
             self.state.quarantine.remove(&kind);

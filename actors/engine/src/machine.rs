@@ -70,7 +70,6 @@ fn resynchronise(observer: &dyn Observer, state: &State) {
     let _ = catch_unwind(AssertUnwindSafe(|| observer.restored(state)));
 }
 
-/// The results of an entry that did not panic.
 struct Applied {
     replies: Vec<Vec<u8>>,
     wakes: Vec<Wake>,
@@ -84,7 +83,6 @@ struct Window {
     replies: BTreeMap<u64, Vec<u8>>,
 }
 
-/// The replicated state machine of the exchange.
 pub struct ExchangeMachine {
     state: SharedState,
     windows: BTreeMap<NodeNumber, Window>,
@@ -120,7 +118,6 @@ impl ExchangeMachine {
         self
     }
 
-    /// The same machine with an observer.
     #[must_use]
     pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
         self.observer = Some(observer);
@@ -133,7 +130,6 @@ impl ExchangeMachine {
             .filter(|observer| observer.is_active())
     }
 
-    /// The same machine in a program that reads another feature level.
     #[must_use]
     pub fn with_feature_level(mut self, level: u32) -> Self {
         self.level = level;
@@ -145,7 +141,6 @@ impl ExchangeMachine {
         self.failpoint = failpoint;
     }
 
-    /// True while a failpoint is set.
     pub fn has_failpoint(&self) -> bool {
         self.failpoint.is_some()
     }
@@ -411,7 +406,6 @@ impl Machine for ExchangeMachine {
 }
 
 impl Engine {
-    /// Opens an entry.
     pub(crate) fn begin_entry(&mut self, rows: &mut dyn Rows, meta: EntryMeta) {
         self.state.meta.index = meta.index;
         let before = self.state.meta.now;

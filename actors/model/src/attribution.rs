@@ -49,7 +49,6 @@ impl<'r> Attribution<'r> {
         self.routed_queues().chain(self.campaign_queue)
     }
 
-    /// True if it belongs to this queue.
     pub fn has_queue(self, name: &str) -> bool {
         self.queues().any(|queue| queue.as_str() == name)
     }
@@ -94,7 +93,6 @@ impl<'r> Attribution<'r> {
         self.primary_agents().chain(answered)
     }
 
-    /// True if this agent handled it.
     pub fn has_agent(self, id: &str) -> bool {
         self.agents().any(|agent| agent.as_str() == id)
     }
@@ -141,7 +139,6 @@ impl<'r> Attribution<'r> {
 }
 
 impl CallRow {
-    /// Whom the call belongs to so far.
     pub fn attribution(&self) -> Attribution<'_> {
         let task = self.task.as_ref();
         let outage = self.outage.as_ref().filter(|_| self.visit.is_none());
@@ -172,7 +169,6 @@ impl CallRow {
 }
 
 impl CdrRow {
-    /// Whom the call belongs to.
     pub fn attribution(&self) -> Attribution<'_> {
         let outbound = self
             .counted
@@ -215,7 +211,6 @@ impl RecordingRow {
 }
 
 impl ConversationRow {
-    /// Whom the conversation belongs to.
     pub fn attribution(&self) -> Attribution<'_> {
         Attribution {
             client: self.client.as_ref(),

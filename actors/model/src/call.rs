@@ -97,7 +97,6 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// Normal clearing of an answered leg.
     pub const NORMAL: Self = Self {
         status: 200,
         q850: 16,
@@ -112,12 +111,10 @@ impl Cause {
         status: 487,
         q850: 26,
     };
-    /// Busy.
     pub const BUSY: Self = Self {
         status: 486,
         q850: 17,
     };
-    /// No answer from the user.
     pub const NO_ANSWER: Self = Self {
         status: 480,
         q850: 19,
@@ -128,7 +125,6 @@ impl Cause {
         status: 408,
         q850: 18,
     };
-    /// Nobody is registered under the number.
     pub const NOT_REGISTERED: Self = Self {
         status: 480,
         q850: 20,
@@ -170,7 +166,6 @@ impl Cause {
         status: 403,
         q850: 57,
     };
-    /// No codec in common.
     pub const NO_CODEC: Self = Self {
         status: 488,
         q850: 65,
@@ -195,7 +190,6 @@ impl Cause {
         status: 503,
         q850: 8,
     };
-    /// Temporary failure.
     pub const FAILURE: Self = Self {
         status: 503,
         q850: 41,
@@ -232,7 +226,6 @@ impl Cause {
 /// The party at the far end of a leg.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LegRole {
-    /// The caller.
     Caller,
     /// A dialled extension.
     Extension(Extension),
@@ -244,7 +237,6 @@ pub enum LegRole {
     Supervisor(Extension),
 }
 
-/// The desired state of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Desired")]
 pub enum DesiredLegState {
@@ -252,11 +244,9 @@ pub enum DesiredLegState {
     Alert,
     /// Talk: answer the caller; keep the answered party.
     Answer,
-    /// End, with this cause.
     End(Cause),
 }
 
-/// The last observed state of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Observed")]
 pub enum ObservedLegState {
@@ -264,38 +254,28 @@ pub enum ObservedLegState {
     Fresh,
     /// Answered, and the answer is committed.
     Answered,
-    /// Over.
     Ended,
 }
 
-/// A leg of a live call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegRow {
     /// Its id; our tags, Call-IDs and branches are derived from it.
     pub id: LegId,
-    /// The party at the far end.
     pub role: LegRole,
     /// Where it was sent; `None` for the caller's leg.
     pub target: Option<LegTarget>,
-    /// Desired state.
     pub want: DesiredLegState,
-    /// Observed state.
     pub seen: ObservedLegState,
-    /// SIP Call-ID, once known.
     pub sip_call_id: String,
     /// Contact URI of the far end, once known.
     pub remote: Option<String>,
-    /// Agreed codec.
     pub codec: Option<Codec>,
     /// True while the far end holds.
     pub held: bool,
-    /// When it began.
     pub started_at: TimeMs,
     /// When its answer was committed.
     pub answered_at: Option<TimeMs>,
-    /// When it ended.
     pub ended_at: Option<TimeMs>,
-    /// Why it ended.
     pub cause: Option<Cause>,
     /// The far end answered when the leg was already to end.
     pub late: bool,
@@ -360,7 +340,6 @@ pub struct LegRow {
 /// Further state of an emergency call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Emergency {
-    /// The number of the emergency service.
     pub number: String,
     /// When another call was ended to make room for this one; `None` again once an attempt uses the
     /// room.
@@ -414,7 +393,6 @@ impl LegRow {
         self.seen != ObservedLegState::Ended
     }
 
-    /// True for a supervisor who listens, or is about to.
     pub fn is_monitor(&self) -> bool {
         matches!(self.role, LegRole::Supervisor(_))
     }
@@ -441,22 +419,16 @@ impl LegRow {
     }
 }
 
-/// The result that a feature code's confirmation tone reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Confirmation")]
 pub enum ConfirmationTone {
-    /// Done.
     Done,
-    /// Refused.
     Refused,
 }
 
-/// A live call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRow {
-    /// Its id.
     pub id: CallId,
-    /// The tenant it belongs to.
     pub tenant: TenantId,
     /// Service address it is anchored on.
     pub address: IpAddr,
@@ -471,7 +443,6 @@ pub struct CallRow {
     /// When the first owner received the INVITE, by its wall clock, until an owner confirms that it was not rejected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed_since: Option<TimeMs>,
-    /// The caller.
     pub from: Caller,
     /// Dialled number.
     pub to: String,
@@ -488,7 +459,6 @@ pub struct CallRow {
     pub attempt: u32,
     /// When it arrived.
     pub started_at: TimeMs,
-    /// The stage it has reached.
     pub stage: Stage,
     /// Its legs; the first is that of the caller, or of the party that was passed on.
     pub legs: Vec<LegRow>,
@@ -499,7 +469,6 @@ pub struct CallRow {
     /// Forwards that led nowhere, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub not_forwarded: Vec<ForwardInfo>,
-    /// Set for a call to an emergency service.
     pub emergency: Option<Emergency>,
     /// The number outside to which the site sends the caller, instead of the dialled one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -508,7 +477,6 @@ pub struct CallRow {
     pub visit: Option<QueueEntry>,
     /// Prompt to be played once after the answer.
     pub greeting: Option<BlobId>,
-    /// Music for a party that is on hold.
     pub hold_music: Option<BlobId>,
     /// The announcement that the agent who answered hears before the caller; `None` once the two
     /// hear each other.
@@ -522,9 +490,7 @@ pub struct CallRow {
     pub answered_at: Option<TimeMs>,
     /// When two-way talk ended.
     pub talk_ended_at: Option<TimeMs>,
-    /// The agent who answered, if one did.
     pub agent: Option<AgentId>,
-    /// Since when a party has held the call, while one does.
     pub held_since: Option<TimeMs>,
     /// How long parties held the call, without the hold that goes on, ms.
     pub held_ms: u64,
@@ -541,7 +507,6 @@ pub struct CallRow {
     /// Supervisors who listen, or have joined the talk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub listeners: Vec<CallMonitor>,
-    /// Its recording.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Recording,
     /// Menus and flows in which its callers were, oldest first.
@@ -556,7 +521,6 @@ pub struct CallRow {
     /// When the caller last returned there, or was otherwise routed afresh.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub returned_at: TimeMs,
-    /// The caller's answers after the talk with an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,
     /// What the carrier and the IVR attached to it.
@@ -580,7 +544,6 @@ pub struct CallRow {
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageEncounter>,
-    /// The IVR canaries that it reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
     /// The leg that gets no further minute, while the parties hear a tone about that.
@@ -610,7 +573,6 @@ pub struct CallRow {
     /// The agent who was signed in at the calling extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub placed_by: Option<AgentId>,
-    /// Set for a training call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub training: Option<Box<crate::training::Training>>,
     /// It is an outbound fax, which has no caller's leg.
@@ -628,7 +590,6 @@ pub struct CallRow {
     /// The caller ID that the originating command chose.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub caller_id: Option<crate::number::E164>,
-    /// Set for a customer-first call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer_first: Option<Box<control::CustomerFirst>>,
     /// The internal destination of the last redirect.
@@ -640,17 +601,14 @@ pub struct CallRow {
 }
 
 impl CallRow {
-    /// The leg with this id.
     pub fn leg(&self, id: LegId) -> Option<&LegRow> {
         self.legs.iter().find(|leg| leg.id == id)
     }
 
-    /// The leg with this id, to be changed.
     pub fn leg_mut(&mut self, id: LegId) -> Option<&mut LegRow> {
         self.legs.iter_mut().find(|leg| leg.id == id)
     }
 
-    /// The caller's leg.
     pub fn caller(&self) -> Option<&LegRow> {
         self.legs.first()
     }
@@ -723,7 +681,6 @@ impl CallRow {
         asks || !self.is_multiparty() && self.connected_legs().any(|leg| leg.is_live() && leg.held)
     }
 
-    /// True for the caller's leg.
     pub fn is_caller_leg(&self, leg: &LegRow) -> bool {
         self.caller().is_some_and(|caller| caller.id == leg.id)
     }
@@ -733,7 +690,6 @@ impl CallRow {
         matches!(self.stage, Stage::Ringing(_))
     }
 
-    /// The ring group whose members ring.
     pub fn ring_group(&self) -> Option<&GroupRing> {
         match &self.stage {
             Stage::Ringing(ringing) => ringing.group.as_ref(),
@@ -758,7 +714,6 @@ impl CallRow {
         }
     }
 
-    /// The variables of the running IVR flow.
     pub fn flow_values_mut(&mut self) -> Option<&mut data::Variables> {
         match &mut self.stage {
             Stage::Ivr(ivr) => Some(&mut ivr.run.values),
@@ -771,7 +726,6 @@ impl CallRow {
         matches!(self.stage, Stage::Waiting)
     }
 
-    /// True if the call needs this service address.
     pub fn uses_address(&self, address: IpAddr) -> bool {
         let is_there = |leg: &LegRow| leg.is_live() && leg.address == Some(address);
         self.address == address || self.legs.iter().any(is_there)
@@ -791,7 +745,6 @@ impl CallRow {
         matches!(self.stage, Stage::Originating(_))
     }
 
-    /// True if these phones are asked to answer by themselves.
     pub fn requests_auto_answer(&self) -> bool {
         matches!(&self.stage, Stage::Originating(prompting) if prompting.auto_answer)
             || matches!(&self.stage, Stage::Connecting(stage) if stage.auto_answer)

@@ -68,20 +68,16 @@ use crate::statistics::statement::StatementRow;
 use crate::targets::TargetChange;
 use crate::time::TimeMs;
 
-/// A command that can be committed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Expires what is due. Proposed by the leader when a deadline has passed.
     Tick,
     /// A node has started, as a new incarnation.
     NodeUp {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
         /// Its API and cluster address.
         address: IpAddr,
-        /// Its program version.
         version: String,
         /// The feature level its program reads.
         level: u32,
@@ -91,12 +87,10 @@ pub enum Command {
     },
     /// An incarnation of a node is over.
     NodeDown {
-        /// The node.
         node: NodeId,
         /// The incarnation that ended; another one is not touched.
         incarnation: u64,
     },
-    /// A site is put in force.
     SiteApply(SiteApply),
     /// A phone registers, refreshes, asks or leaves. Observation.
     Register(Register),
@@ -104,7 +98,6 @@ pub enum Command {
     CallArrived(CallArrived),
     /// Changes that the owner saw on a call's legs. Observation, merged by leg.
     CallObserved {
-        /// The call.
         call: CallId,
         /// Epoch under which they were seen. Of those that a former owner saw, only the ones count
         /// that [`Observation::outlives_owner`] names.
@@ -116,32 +109,24 @@ pub enum Command {
     Act {
         /// Id chosen by the sender, repeated in the outcome event; empty = no event.
         id: String,
-        /// The tenant it concerns.
         tenant: TenantId,
-        /// The action.
         action: Action,
     },
-    /// Customers change.
     Crm {
         /// Id chosen by the sender, repeated in the outcome event; empty = no event.
         id: String,
-        /// The tenant of the customers.
         tenant: TenantId,
-        /// The change.
         change: CrmChange,
     },
     /// The far ends of legs of lost calls have answered finally. Observation.
     Released {
-        /// The legs.
         legs: Vec<LegId>,
     },
     /// Every node is to tell the hash of its state. Proposed by the leader.
     Compare,
     /// The hash of a node's state when it was asked. Observation.
     HashTold {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
         /// Index of the entry that asked.
         index: u64,
@@ -153,7 +138,6 @@ pub enum Command {
     /// Opening hours were worked out further. Proposed by the leader; refused when another
     /// site is in force than the one they were worked out from.
     HoursSet {
-        /// The tenant of the hours.
         tenant: TenantId,
         /// Version of the site they were worked out from.
         site_version: u64,
@@ -168,25 +152,19 @@ pub enum Command {
     /// The node that was to hold a service address cannot have it.
     /// Observation.
     AddressBarred {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
-        /// The address.
         address: IpAddr,
-        /// Why.
         why: AddressBarReason,
     },
     /// A feature level is put in force. Proposed by the leader; refused while a node reads
     /// less. A program that does not read it stops before this entry.
     Raise {
-        /// The level.
         level: u32,
     },
     /// Changes that the owner saw on a call's legs while it could commit nothing: as
     /// [`Command::CallObserved`], with the age of each.
     CallObservedLate {
-        /// The call.
         call: CallId,
         /// As in [`Command::CallObserved`].
         epoch: u32,
@@ -195,9 +173,7 @@ pub enum Command {
     },
     /// All that a node finds wrong with itself. Observation, committed on a change only.
     Conditions {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
         /// The whole list.
         conditions: Vec<NodeAlarm>,
@@ -207,19 +183,14 @@ pub enum Command {
     DestinationSeen(DestinationProbeResult),
     /// A node that could not have a service address can have it now. Observation.
     AddressFree {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
-        /// The address.
         address: IpAddr,
     },
     /// A node reports its networks and the room on its disk. Observation, committed on a change
     /// only.
     HostTold {
-        /// The node.
         node: NodeId,
-        /// Its incarnation.
         incarnation: u64,
         /// Networks and disk.
         host: HostReport,
@@ -238,9 +209,7 @@ pub enum Command {
     RegistrarSeen(RegistrarReport),
     /// A command that a person or program gave through the interface, with its author.
     Given(AuthoredCommand),
-    /// Makes an access token.
     TokenCreate {
-        /// Its properties.
         spec: TokenSpec,
         /// How long it is valid, ms; `None` = until it is revoked.
         lasts_ms: Option<u64>,
@@ -248,22 +217,17 @@ pub enum Command {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         options: crate::security::access::TokenOptions,
     },
-    /// Revokes an access token.
     TokenRevoke {
-        /// The token.
         token: TokenId,
     },
-    /// Replaces the admin token of the cluster by another one.
     AdminRenew,
     /// Adds a user with an open invitation.
     UserAdd(Box<NewUser>),
     /// Changes a user, or starts a session.
     UserChange {
-        /// The user.
         name: String,
         /// The revision against which the node has checked the request.
         revision: u64,
-        /// The change.
         change: UserChange,
     },
     /// Adds phones that get their settings from the exchange: all of them, or none.
@@ -275,17 +239,14 @@ pub enum Command {
     },
     /// Removes a phone. Its login ends.
     PhoneRemove {
-        /// The phone.
         phone: Mac,
     },
     /// Lets a phone fetch a password once more.
     PhoneRenew {
-        /// The phone.
         phone: Mac,
     },
     /// A phone fetches its settings and may get a password. Committed before it is answered.
     PhoneFetch {
-        /// The phone.
         phone: Mac,
         /// The address that asks.
         from: IpAddr,
@@ -298,7 +259,6 @@ pub enum Command {
     Subscribe(Subscribe),
     /// A phone does not know its subscription any more, or does not answer. Observation.
     SubscriptionLost {
-        /// The tenant.
         tenant: TenantId,
         /// The extension of the phone.
         by: Extension,
@@ -311,40 +271,27 @@ pub enum Command {
     Dial {
         /// Id chosen by the sender, repeated in the outcome event; empty = no event.
         id: String,
-        /// The tenant of the extension.
         tenant: TenantId,
-        /// The call.
         wish: Dial,
     },
-    /// Changes a recording that is kept.
     Recording {
-        /// The tenant of the recording.
         tenant: TenantId,
-        /// The recording.
         recording: RecordingId,
-        /// The change.
         change: RecordingChange,
     },
     /// The first sound of recordings is to be written. Those that have no key yet get these.
     RecordingKeys {
-        /// The keys.
         keys: Vec<SealedKey>,
     },
     /// A node has all sound of recordings on its disk, or a copy of its own is whole no more.
     /// Observation.
     RecordingCopies {
-        /// The node.
         node: NodeId,
-        /// The copies.
         copies: Vec<AudioReplica>,
     },
-    /// Changes a message in a mailbox.
     Message {
-        /// The tenant of the mailbox.
         tenant: TenantId,
-        /// The message.
         message: RecordingId,
-        /// The change.
         change: VoicemailChange,
     },
     /// A duty that one node carries out for all has come so far.
@@ -352,14 +299,11 @@ pub enum Command {
     /// A node has noticed sources that guess passwords or search for accounts. Observation, two a second at
     /// most.
     Suspects {
-        /// The node.
         node: NodeId,
         /// The sources, at most [`crate::limits::SUSPECTS_TOLD`].
         suspects: Vec<Suspect>,
     },
-    /// Lets a source in again that is held back.
     BanLift {
-        /// The source.
         source: IpAddr,
     },
     /// Keeps a statement as its client company gets it. The first one of a month stays.
@@ -391,33 +335,25 @@ pub enum Command {
     Target(TenantId, String, Box<TargetChange>),
     /// Loads a part of the demo's synthetic history.
     SyntheticDay(Box<SyntheticDay>),
-    /// Records the result of a fax.
     Fax(TenantId, crate::fax::FaxChange),
-    /// Changes conversations.
     Conversation {
-        /// The tenant.
         tenant: TenantId,
-        /// The change.
         change: Box<ConversationChange>,
     },
     /// A web chat visitor asks to be called.
     WebCallback(crate::acd::web_callback::WebCallback),
     /// Stores or deletes a secret that changes independently of the site: the public certificate, or OAuth tokens.
     SecretSet {
-        /// The tenant.
         tenant: TenantId,
         /// Its name, which contains a space so that it is no extension's.
         name: crate::ids::Extension,
         /// The sealed value; `None` deletes it.
         sealed: Option<Vec<u8>>,
     },
-    /// The dead-letter list changes.
     DeadLetters(DeadLetterChange),
-    /// The jobs of a queue change.
     Jobs(QueueId, JobChange),
     /// Cluster-wide alarms were raised, and then these were cleared.
     Alarms {
-        /// The reporting node.
         node: NodeId,
         /// New alarms, and those whose severity has changed.
         raised: Vec<NodeAlarm>,
@@ -426,11 +362,8 @@ pub enum Command {
     },
     /// Starts, renews or ends an agent's temporary queue membership.
     AgentLoan {
-        /// The tenant.
         tenant: TenantId,
-        /// The agent.
         agent: crate::ids::AgentId,
-        /// The queue.
         queue: crate::ids::QueueName,
         /// The duration; `None` ends the loan.
         for_ms: Option<u64>,
@@ -441,11 +374,8 @@ pub enum Command {
     ConfirmDate(TimeMs),
     /// Replaces an extension's SIP password, and drops its phones' registrations.
     SipPasswordReset {
-        /// The tenant.
         tenant: TenantId,
-        /// The extension.
         extension: crate::ids::Extension,
-        /// The new password, sealed.
         sealed: Vec<u8>,
         /// The old one, sealed as that of site version 0: no rollback restores it, and a phone that still uses it
         /// is not banned for guessing.
@@ -453,25 +383,20 @@ pub enum Command {
     },
     /// Discards a voicemail PIN that was set by phone, and lifts the box's lockout.
     VoicemailPinReset {
-        /// The tenant.
         tenant: TenantId,
         /// The owner of the box.
         extension: crate::ids::Extension,
     },
     /// A node has checked a new voicemail for speech.
     VoicemailScreened {
-        /// The message.
         message: RecordingId,
         /// Its audio is complete, and has no speech.
         is_silent: bool,
     },
-    /// An operator acknowledges alarms.
     Acknowledge(AcknowledgementRow),
     /// A recording is about to be uploaded, or its upload was verified.
     RecordingArchived {
-        /// The recording.
         recording: RecordingId,
-        /// Its object.
         object: ArchiveObject,
     },
     /// A step of a recording's transcription.
@@ -482,7 +407,6 @@ pub enum Command {
     ArchivePurged(Vec<String>),
     /// A stopped node replaces its store with a copy taken after this command, so it no longer counts as diverged.
     NodeRepair {
-        /// The node.
         node: NodeId,
     },
     /// A probe has found this voice bot working, which allows a trial call.
@@ -509,15 +433,12 @@ impl Command {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "Given")]
 pub struct AuthoredCommand {
-    /// The author.
     pub author: Author,
     /// The operation, as the audit trail shows it.
     pub what: String,
     /// The thing it is done to; may be empty.
     pub on: String,
-    /// The command.
     pub command: Box<Command>,
-    /// The author's reason for the change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reason: Option<String>,
     /// Set if the request has an idempotency key.
@@ -528,7 +449,6 @@ pub struct AuthoredCommand {
 /// Failed logins of one source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedLogins {
-    /// Where they came from.
     pub source: IpAddr,
     /// The account tried last.
     pub account: String,
@@ -548,14 +468,12 @@ pub enum CrmChange {
     },
     /// Removes a customer with the timeline, the records and the history.
     Delete {
-        /// The customer.
         customer: CustomerId,
     },
     /// Takes in the next rows of a file.
     Import(ImportBatch),
     /// The same, and adds these numbers to the global DNC list on behalf of the import.
     ImportWithDnc(Box<ImportBatch>, Vec<E164>),
-    /// Starts to undo a run of an import.
     UndoImport(crate::ids::ImportRunId),
     /// Completes the case action with this job item, and stores these fields on its case.
     CaseJob(
@@ -565,28 +483,23 @@ pub enum CrmChange {
     ),
     /// Says which customer a live call is with.
     Attach {
-        /// The call.
         call: CallId,
         /// The customer; `None` when it is none after all.
         customer: Option<CustomerId>,
     },
     /// Notes something about a periodic copy. Its rows come with [`CrmChange::Import`].
     Copy {
-        /// The copy.
         copy: CopyName,
-        /// The note.
         note: SyncUpdate,
     },
     /// A company's own system was asked whose number it is.
     Card(ScreenPopResponse),
     /// A company's own system has taken calls, or will never take them.
     Written {
-        /// The system.
         crm: CrmName,
         /// The calls, by the numbers in their keys; at most [`crate::limits::OWED_WRITTEN`].
         calls: Vec<u64>,
     },
-    /// Makes a record or replaces the content of one.
     PutRecord {
         /// The content; one without id is given one.
         content: RecordContent,
@@ -595,16 +508,12 @@ pub enum CrmChange {
     },
     /// Removes a record with its history.
     DeleteRecord {
-        /// The kind.
         kind: KindName,
-        /// The record.
         id: RecordId,
     },
-    /// Opens or changes a case.
     Case(Box<CaseChange>),
     /// Removes a case with its history.
     DeleteCase {
-        /// The case.
         case: CaseId,
     },
     /// Ends the work on a talk.
@@ -613,10 +522,8 @@ pub enum CrmChange {
     Sort {
         /// Version of the site by whose rules it was worked out.
         site_version: u64,
-        /// The step.
         step: SegmentationStep,
     },
-    /// Changes something about campaigns.
     Task(TaskChange),
     /// Begins to erase a person, with everything that speaks of nobody else. The rest follows by
     /// [`CrmChange::EraseOn`].
@@ -629,7 +536,6 @@ pub enum CrmChange {
     CallFor(AgentId, CaseId),
     /// Makes a customer of somebody unknown who is in a live call.
     Meet {
-        /// The call.
         call: CallId,
         /// The profile; one without id is given one. The client company is that of the call.
         profile: Profile,
@@ -640,7 +546,6 @@ pub enum CrmChange {
     Lead(Box<LeadInput>),
     /// Books, moves or ends the appointment of a case.
     Appointment(CaseId, crate::crm::case::appointment::AppointmentChange),
-    /// Records an on-site visit.
     Visit(Box<crate::crm::interaction::OnSiteVisit>),
     /// An agent in wrap-up skips the required fields of this call.
     SkipFields(AgentId, CallId, crate::desktop::notes::FieldSkipReason),
@@ -650,13 +555,10 @@ pub enum CrmChange {
     Confirm(CustomerId, String),
 }
 
-/// A phone was seen to answer, or not to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PhoneSeen")]
 pub struct PhoneProbeResult {
-    /// The tenant of the phone.
     pub tenant: TenantId,
-    /// The phone.
     pub phone: PhoneName,
     /// The status it failed with, 408 for silence; `None` when it answers.
     pub failed: Option<u16>,
@@ -665,13 +567,10 @@ pub struct PhoneProbeResult {
     pub contact: Option<String>,
 }
 
-/// A destination of a trunk was seen to answer, or not to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "DestinationSeen")]
 pub struct DestinationProbeResult {
-    /// The tenant of the trunk.
     pub tenant: TenantId,
-    /// The trunk.
     pub trunk: TrunkName,
     /// The destination, as the site writes it.
     pub destination: String,
@@ -683,9 +582,7 @@ pub struct DestinationProbeResult {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "RegistrarSeen")]
 pub struct RegistrarReport {
-    /// The tenant of the trunk.
     pub tenant: TenantId,
-    /// The trunk.
     pub trunk: TrunkName,
     /// The service address that is registered.
     pub address: IpAddr,
@@ -706,7 +603,6 @@ pub struct RegistrarReport {
     pub server: Option<SocketAddr>,
 }
 
-/// A site put in force.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteApply {
     /// The validated site.
@@ -727,10 +623,8 @@ pub struct SiteApply {
     pub times: Vec<OpenTimes>,
 }
 
-/// A new call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallArrived {
-    /// The tenant of the call.
     pub tenant: TenantId,
     /// Service address the INVITE came to.
     pub address: IpAddr,
@@ -738,7 +632,6 @@ pub struct CallArrived {
     pub node: NodeId,
     /// Epoch of the address as that node knows it.
     pub epoch: u32,
-    /// The caller.
     pub from: Caller,
     /// Dialled number.
     pub to: String,
@@ -812,11 +705,9 @@ impl CallArrived {
 /// The machine's answer to a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Done; nothing more to say.
     Done,
     /// The call exists; its row says what to do.
     Call {
-        /// The call.
         call: CallId,
         /// The caller's leg.
         leg: LegId,
@@ -830,44 +721,35 @@ pub enum Reply {
         /// Live bindings.
         bindings: Vec<Binding>,
     },
-    /// The site version in force.
     Site {
         /// Rises by one with each change.
         version: u64,
     },
     /// Refused; nothing changed.
     Refused(Rejection),
-    /// The customer as written.
     Customer {
         /// The id, which may have been minted.
         id: CustomerId,
-        /// The version in force.
         version: u64,
     },
     /// How far the import has come.
     Import(ImportRow),
-    /// An import is being undone.
     UndoStarted {
         /// The log index from which its run shows that.
         index: u64,
     },
     /// Done as far as one command goes; propose it again for the rest.
     More,
-    /// The access token was made.
     Token {
-        /// Its id.
         token: TokenId,
-        /// When it ends.
         ends_at: Option<TimeMs>,
     },
-    /// The admin token was replaced.
     AdminRenewed {
         /// How often that has happened now.
         renewals: u64,
     },
     /// The phones are as wished.
     Phones {
-        /// New ones.
         added: u64,
         /// Those that were there and are different now.
         changed: u64,
@@ -877,34 +759,25 @@ pub enum Reply {
         /// Its sealed password, if it gets it with them.
         secret: Option<Vec<u8>>,
     },
-    /// The record as written.
     Record {
         /// The id, which may have been minted.
         id: RecordId,
-        /// The version in force.
         version: u64,
     },
-    /// The case as written.
     Case {
-        /// Its id.
         id: CaseId,
-        /// The version in force.
         version: u64,
     },
-    /// Something about campaigns has changed.
     Task(TaskReply),
     /// The person is being erased.
     Erasure {
-        /// The id of that.
         id: ErasureId,
     },
-    /// A conversation was changed.
     Conversation(ConversationReply),
     /// A review was opened or changed.
     Review(crate::ids::ReviewId),
     /// Jobs were retried or discarded.
     Jobs {
-        /// How many.
         changed: u64,
         /// The log index, for which the proposer's node waits.
         index: u64,
@@ -932,13 +805,11 @@ pub enum Rejection {
     /// The same request was answered too long ago to repeat the answer.
     #[error("the request is too old")]
     Forgotten,
-    /// No such thing.
     #[error("no such {0}")]
     NotFound(String),
     /// A REGISTER older than one already carried out.
     #[error("an older REGISTER came late")]
     OutOfOrder,
-    /// More contacts than an extension may have.
     #[error("too many contacts")]
     TooManyContacts,
     /// Makes no sense in the present state.
@@ -967,16 +838,13 @@ pub enum Rejection {
     /// A call cannot be originated, redirected or sent DTMF.
     #[error("{0}")]
     CallControl(crate::call::control::ControlError),
-    /// An appointment cannot be booked or changed.
     #[error("{0}")]
     Appointment(crate::crm::case::appointment::AppointmentError),
     /// Wrap-up cannot end without these customer fields.
     #[error("required customer fields are missing: {0}")]
     FieldsMissing(String),
-    /// Invalid Follow Me settings.
     #[error("{0}")]
     FollowMe(FollowMeError),
-    /// A lead list cannot be loaded or changed.
     #[error("{0}")]
     List(crate::outbound::list::ListError),
 }

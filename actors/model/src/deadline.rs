@@ -64,15 +64,11 @@ pub enum Deadline {
     Loans,
     /// A conversation needs a review.
     Conversation(InteractionId),
-    /// The routing of conversations continues.
     ConversationRouting,
-    /// The deletion of expired conversations continues.
     ConversationRetention,
-    /// The indexing of customers by e-mail address continues.
     EmailIndex(TenantId),
     /// The parts of a concatenated SMS may expire.
     SmsParts(u64),
-    /// The undo of an import continues.
     ImportUndo(TenantId, crate::ids::ImportRunId),
     /// A voicemail that no node has screened is delivered.
     Voicemail(crate::ids::RecordingId),

@@ -19,11 +19,9 @@ use strowger_types::wire;
 
 use self::name::Name;
 
-/// Why a text is not an id of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not {wanted}")]
 pub struct ParseIdError {
-    /// The text that was read.
     pub text: String,
     /// The expected kind of id, with an example.
     pub wanted: &'static str,
@@ -263,7 +261,6 @@ macro_rules! name {
         pub struct $name(Name);
 
         impl $name {
-            /// The name as text.
             pub fn as_str(&self) -> &str {
                 self.0.as_str()
             }
@@ -481,7 +478,6 @@ impl FromStr for Mac {
     }
 }
 
-/// A key inside one tenant.
 pub type TenantKey<K> = (TenantId, K);
 
 #[cfg(test)]

@@ -53,7 +53,6 @@ pub fn tombstone_secret() -> Extension {
     Extension::from("marks of erased people")
 }
 
-/// Key of something of a tenant, by its name.
 pub fn tenant_key(tenant: &TenantId, name: &str) -> Vec<u8> {
     [tenant.as_str().as_bytes(), &[0], name.as_bytes()].concat()
 }

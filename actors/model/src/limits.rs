@@ -308,7 +308,6 @@ pub const EVENTS_PRUNED_PER_TICK: usize = 8_192;
 /// Longest lifetime of a binding, s; a longer one is shortened.
 pub const REGISTRATION_S_MAX: u32 = 7_200;
 
-/// Milliseconds of a day.
 pub const DAY_MS: u64 = 24 * 3_600_000;
 
 /// A caller whom an agent has answered, and who comes to the same queue again within this time, was not

@@ -47,7 +47,6 @@ impl fmt::Debug for E164 {
     }
 }
 
-/// Why a text is not a number with a country code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not an E.164 number such as +861062345678")]
 pub struct ParseNumberError(pub String);

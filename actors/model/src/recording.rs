@@ -24,10 +24,8 @@ use crate::site::RecordRule;
 use crate::time::TimeMs;
 use crate::voicemail::mailbox::CallerRecording;
 
-/// The announcement that a call is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingNotice {
-    /// The sound.
     pub sound: BlobId,
     /// Since when the parties are to hear it.
     pub since: TimeMs,
@@ -40,13 +38,11 @@ pub struct Recording {
     /// Its id, once it has begun.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub id: Option<RecordingId>,
-    /// When it began.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub began_at: TimeMs,
     /// The announcement, from when on the parties are to hear it.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notice: Option<RecordingNotice>,
-    /// Somebody has paused it.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_paused: bool,
     /// A party takes part who is never to be recorded.
@@ -73,9 +69,7 @@ pub struct Recording {
 /// The recording of a conference room, which is separate from what its first participant's call had before.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoomRecording {
-    /// The room.
     pub name: String,
-    /// That earlier recording.
     pub earlier: Option<RecordingId>,
     /// Since when each participant has been able to hear the notice.
     pub notified: BTreeMap<LegId, TimeMs>,
@@ -87,7 +81,6 @@ impl Recording {
         self.room.as_ref().and_then(|room| room.earlier).or(self.id)
     }
 
-    /// The recording, while it runs.
     pub fn running(&self) -> Option<RecordingId> {
         let stops = self.is_paused || self.is_barred || self.is_refused || self.is_over;
         self.id.filter(|_| !stops)
@@ -107,11 +100,9 @@ impl Recording {
 /// The far ends that are recorded now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedLegs {
-    /// The recording.
     pub recording: RecordingId,
     /// The epoch of the call. It tells the sound of one owner from that of the next.
     pub epoch: u32,
-    /// When the recording began.
     pub began_at: TimeMs,
     /// Legs on the first channel: the customer.
     pub customers: BTreeSet<LegId>,
@@ -128,26 +119,19 @@ pub struct RecordedLegs {
 pub struct Review {
     /// From 1, the worst, to 5.
     pub mark: u8,
-    /// The sentence; may be empty.
     pub text: String,
     /// The name of the supervisor's token.
     pub by: String,
-    /// When it was left.
     pub at: TimeMs,
 }
 
-/// A recording that is kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingRow {
     /// Its id; also its place in the list, since ids rise with the log.
     pub id: RecordingId,
-    /// The call.
     pub call: CallId,
-    /// The call's tenant.
     pub tenant: TenantId,
-    /// The number that called.
     pub from: String,
-    /// The number that was called.
     pub to: String,
     /// The last queue of the call.
     pub queue: Option<QueueName>,
@@ -159,7 +143,6 @@ pub struct RecordingRow {
     pub campaign_queue: Option<QueueName>,
     /// The agents who talked.
     pub agents: BTreeSet<AgentId>,
-    /// When it began.
     pub began_at: TimeMs,
     /// When its call ended, or came to a conference room.
     pub ended_at: Option<TimeMs>,
@@ -202,7 +185,6 @@ pub struct RecordingRow {
 /// A new key for the sound of a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedKey {
-    /// The recording.
     pub recording: RecordingId,
     /// The key, drawn by the node that proposes it, and sealed with a key of the cluster.
     #[serde(with = "crate::encoding::bytes")]
@@ -213,14 +195,12 @@ pub struct SealedKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SoundCopy")]
 pub struct AudioReplica {
-    /// The recording.
     pub recording: RecordingId,
     /// Samples that are there, each undamaged. `None` if a copy that was whole is damaged or missing.
     pub samples: Option<u64>,
 }
 
 impl RecordingRow {
-    /// A recording without parties or audio.
     pub fn empty(id: RecordingId, call: CallId, tenant: TenantId, began_at: TimeMs) -> Self {
         Self {
             id,
@@ -270,7 +250,6 @@ impl RecordingRow {
         ended_at.map_or(0, |end| end.since(self.began_at))
     }
 
-    /// The row of the recording that a call has.
     pub fn for_call(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
         let id = call.recording.id?;
         let attribution = call.attribution();
@@ -375,7 +354,6 @@ impl CallRow {
         Some(since.max(passed_on.unwrap_or_default()))
     }
 
-    /// True for a party from outside.
     pub fn is_from_outside(&self, leg: &LegRow) -> bool {
         match leg.role {
             LegRole::Trunk(..) => true,

@@ -136,7 +136,6 @@ named_enum! {
 pub enum DigestAlgorithm {
     /// MD5, for phones that know nothing better.
     Md5,
-    /// SHA-256.
     Sha256,
 }
 
@@ -175,7 +174,6 @@ named_enum! {
     }
 }
 
-/// An internal line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct ExtensionSpec {
     /// SIP URI of a fixed device that neither registers nor is challenged.
@@ -223,7 +221,6 @@ pub struct ExtensionSpec {
     /// The client company for which it calls outside.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// Its recording policy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
 }
@@ -231,13 +228,10 @@ pub struct ExtensionSpec {
 /// The destination of a number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
-    /// A queue.
     Queue(QueueName),
-    /// An extension.
     Extension(Extension),
     /// A number outside, written so that a route takes it.
     Outside(String),
-    /// A ring group.
     Group(GroupName),
     /// A menu, a flow, or a mailbox.
     Script(Script),
@@ -258,7 +252,6 @@ impl fmt::Display for Target {
 /// A number that can be dialled beside the extensions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NumberSpec {
-    /// Where it leads.
     pub target: Target,
     /// True when anonymous callers may reach it.
     pub public: bool,
@@ -266,10 +259,8 @@ pub struct NumberSpec {
     pub greeting: Option<BlobId>,
     /// Hours outside which it leads elsewhere; `None` = always open.
     pub hours: Option<(HoursName, AfterHoursAction)>,
-    /// Whether calls to it are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-    /// How its calls ring.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub alerting: Alerting,
 }
@@ -288,7 +279,6 @@ impl NumberSpec {
     }
 }
 
-/// The treatment of callers outside the hours.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Closed")]
 pub enum AfterHoursAction {
@@ -326,10 +316,8 @@ pub struct Treatment {
     pub callback: Option<Callback>,
 }
 
-/// A queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct QueueSpec {
-    /// How agents are picked.
     pub strategy: Strategy,
     /// How long one offer rings, ms.
     #[default(15_000)]
@@ -343,7 +331,6 @@ pub struct QueueSpec {
     /// Missed offers in a row before the agent is paused; 0 = never.
     #[default(3)]
     pub missed_max: u32,
-    /// Music for waiting callers.
     pub music: Option<BlobId>,
     /// Sound that an agent who answers hears before being connected with the caller.
     pub agent_announcement: Option<BlobId>,
@@ -356,9 +343,7 @@ pub struct QueueSpec {
     /// A caller who leaves before this does not count against the service level, ms.
     #[default(limits::SHORT_ABANDON_MS)]
     pub short_abandon_ms: u64,
-    /// How the service level is computed.
     pub sl_formula: Formula,
-    /// Queue treatment of waiting callers.
     #[serde(rename = "comfort")]
     #[default(Treatment { redial_ms: limits::REDIAL_MS, ..Treatment::default() })]
     pub treatment: Treatment,
@@ -384,7 +369,6 @@ pub struct QueueSpec {
     /// After so long on hold a caller goes back to the queue, ms; 0 = never.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hold_return_ms: u64,
-    /// Whether its calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
     /// The flow that asks callers about the talk when the agent has hung up.
@@ -477,10 +461,8 @@ pub struct RelaxStep {
     pub teams: BTreeSet<TeamName>,
 }
 
-/// A reason for a pause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseSpec {
-    /// The word.
     pub reason: String,
     /// How long it may last, ms; `None` = as long as it takes.
     pub limit_ms: Option<u64>,
@@ -488,7 +470,6 @@ pub struct PauseSpec {
     pub productive: bool,
 }
 
-/// An agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct AgentSpec {
     /// Display name, instead of the extension's.
@@ -500,11 +481,9 @@ pub struct AgentSpec {
     pub contact: Option<String>,
     /// Further fixed devices, rung together with the first.
     pub devices: Vec<String>,
-    /// Queues served.
     pub queues: BTreeSet<QueueName>,
     /// Levels of skill, 1 to 10.
     pub skills: BTreeMap<SkillName, u8>,
-    /// The team.
     pub team: Option<TeamName>,
     /// After-call work, ms, instead of the queue's.
     pub wrap_ms: Option<u64>,
@@ -525,7 +504,6 @@ pub struct AgentSpec {
     /// Chats are offered even if no client follows the inbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assume_inbox: bool,
-    /// Whether the agent's calls are recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
     /// An outside number that rings with the other phones.
@@ -546,7 +524,6 @@ pub struct Numbering {
     pub international_prefix: String,
 }
 
-/// How phones get their settings from the exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provisioning {
     /// Networks whose devices may fetch settings; without any, nobody may.
@@ -566,7 +543,6 @@ pub struct Provisioning {
 /// A phonebook entry other than an extension.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedContact {
-    /// The display name.
     pub name: String,
     /// The number as a phone dials it.
     pub number: String,
@@ -579,7 +555,6 @@ pub struct SharedContact {
 pub struct PhoneModel {
     /// The built-in model whose file names it uses.
     pub like: String,
-    /// The template.
     pub template: BlobId,
 }
 
@@ -599,7 +574,6 @@ named_enum! {
 /// A validated site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Site {
-    /// The company whose exchange this is.
     #[default(TenantId::from(""))]
     pub tenant: TenantId,
     /// SIP domain.
@@ -614,10 +588,8 @@ pub struct Site {
     /// Time zone of its hours, days and months in reports: a name of the IANA database.
     #[default("UTC")]
     pub timezone: String,
-    /// Days for which call records are kept.
     #[default(limits::RECORDS_DAYS)]
     pub records_days: u32,
-    /// How numbers are written.
     pub numbering: Numbering,
     /// Emergency numbers as they are dialled inside the country.
     pub emergency: BTreeSet<String>,
@@ -641,25 +613,19 @@ pub struct Site {
     /// Declared networks by name. Without any, they are inferred from the hosts' subnets.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub networks: BTreeMap<String, NetworkSpec>,
-    /// Extensions by number.
     pub extensions: BTreeMap<Extension, ExtensionSpec>,
     /// Extensions that were imported and are not in the site's text. They stay when another text is
     /// applied, until an import removes them.
     pub imported: BTreeSet<Extension>,
     /// Numbers beside the extensions.
     pub numbers: BTreeMap<String, NumberSpec>,
-    /// Queues by name.
     pub queues: BTreeMap<QueueName, QueueSpec>,
-    /// Channel accounts.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub accounts: BTreeMap<AccountId, AccountSpec>,
-    /// Opening hours by name.
     pub hours: BTreeMap<HoursName, HoursSpec>,
-    /// Agents by id.
     pub agents: BTreeMap<AgentId, AgentSpec>,
     /// Reasons for a pause in the order written; when there are any, one must be given.
     pub pauses: Vec<PauseSpec>,
-    /// Trunks by name.
     pub trunks: BTreeMap<TrunkName, TrunkSpec>,
     /// Routes, in order of precedence.
     pub routes: Vec<RouteSpec>,
@@ -668,13 +634,10 @@ pub struct Site {
     /// The files that its text names, by the path written there. Those with secrets are not among them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub files: BTreeMap<String, BlobId>,
-    /// How phones get their settings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub provisioning: Provisioning,
-    /// Codes that phones dial.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub codes: FeatureCodes,
-    /// Ring groups by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ring_groups: BTreeMap<GroupName, RingGroupSpec>,
     /// Parking places by number.
@@ -686,19 +649,14 @@ pub struct Site {
     /// Paging groups by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pages: BTreeMap<String, PageSpec>,
-    /// Transcription endpoints by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub transcription: BTreeMap<String, TranscriptionSpec>,
-    /// Keyword rules by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keywords: BTreeMap<String, KeywordSpec>,
-    /// Training scenarios by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub training: BTreeMap<String, ScenarioSpec>,
-    /// Fax lines by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub faxes: BTreeMap<String, FaxSpec>,
-    /// Voice bots by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub bots: BTreeMap<String, StreamSpec>,
     /// Listen-only streams by name.
@@ -716,7 +674,6 @@ pub struct Site {
     /// The public DNS name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub web: Option<Web>,
-    /// TURN servers, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub turn: BTreeMap<String, TurnSpec>,
     /// Credentials for outbound HTTP requests, by name.
@@ -737,10 +694,8 @@ pub struct Site {
     /// Rules for all recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: Recordings,
-    /// Menus by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub menus: BTreeMap<MenuName, MenuSpec>,
-    /// Flows by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub flows: BTreeMap<FlowName, FlowSpec>,
     /// The voice of its texts; `None` = as their characters ask for.
@@ -787,10 +742,8 @@ pub struct Site {
     /// Closing lines of statements, such as payment terms.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub statement_footer: Vec<String>,
-    /// Targets by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub targets: BTreeMap<String, TargetSpec>,
-    /// IVR canaries by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: BTreeMap<String, CanarySpec>,
     /// Addresses to which events are sent, by name.
@@ -836,7 +789,6 @@ impl Site {
         }
     }
 
-    /// The pause with this reason.
     pub fn pause(&self, reason: &str) -> Option<&PauseSpec> {
         self.pauses.iter().find(|pause| pause.reason == reason)
     }

@@ -16,12 +16,10 @@ use crate::encoding::{decode_row, encode_row};
 pub struct TimeMs(pub u64);
 
 impl TimeMs {
-    /// The instant `ms` milliseconds later.
     pub fn plus(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// The instant `ms` milliseconds earlier.
     pub fn before(self, ms: u64) -> Self {
         Self(self.0.saturating_sub(ms))
     }

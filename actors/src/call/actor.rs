@@ -15,7 +15,6 @@ use crate::limits;
 use crate::outbox::Outbox;
 use crate::ports::LegEvent;
 
-/// The actor of one call.
 pub struct CallActor {
     pub(crate) restarts: Restarts,
 }

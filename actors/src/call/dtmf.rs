@@ -34,7 +34,6 @@ fn is_typed(meaning: &InCallDtmfMode) -> bool {
 /// Keys that mean nothing yet.
 #[derive(Debug, Default)]
 pub(super) struct DigitBuffer {
-    /// The leg of the phone.
     leg: LegId,
     keys: String,
     /// When the last one was pressed.
@@ -108,7 +107,6 @@ impl CallState {
         state.in_call_dial_mode(row, leg)
     }
 
-    /// Takes in a key that was pressed during a talk.
     pub(super) fn handle_in_call_dtmf(
         &mut self,
         leg: LegId,

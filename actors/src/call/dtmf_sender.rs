@@ -29,7 +29,6 @@ struct Step {
 }
 
 impl CallState {
-    /// Sends the next digit if it is due.
     pub(super) fn send_queued_dtmf(&mut self, row: &CallRow, myself: &ActorRef<CallMessage>) {
         let sender = &mut self.dtmf_sender;
         for queued in &row.dtmf {

@@ -228,7 +228,6 @@ impl CallState {
         }
     }
 
-    /// The caller has pressed a key in a menu, flow or mailbox.
     pub(super) fn handle_ivr_dtmf(
         &mut self,
         leg: LegId,

@@ -28,7 +28,6 @@ macro_rules! counters {
         pub struct Counters([u64; 13]);
 
         impl Counters {
-            /// Extracts them.
             pub fn of(tally: &StatsCounters) -> Self {
                 Self([$(tally.$field),*])
             }
@@ -81,7 +80,6 @@ impl Counters {
 pub struct Gauges {
     /// The peak of waiting callers until the next sample.
     pub waiting: u64,
-    /// Available agents.
     pub free: u64,
     /// The service level of the preceding half hour.
     pub sl_permille: Option<u64>,
@@ -90,7 +88,6 @@ pub struct Gauges {
 /// A queue at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// The moment.
     pub at: TimeMs,
     /// The running totals.
     pub counters: Counters,
@@ -98,7 +95,6 @@ pub struct Sample {
     pub gauges: Option<Gauges>,
 }
 
-/// The period of a statistic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Span {
     /// Since midnight, in the tenant's time zone.

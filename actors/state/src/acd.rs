@@ -65,7 +65,6 @@ impl State {
         Some((key.0.clone(), extension))
     }
 
-    /// Refuses an action of an agent who is not signed in.
     pub fn check_signed_in(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.known_agent(key)?;
         if !agent.signed_in {

@@ -10,7 +10,6 @@ use strowger_model::site::{ContentSpec, Site};
 use crate::State;
 
 impl State {
-    /// True if some route has a trunk that is enabled and whose breaker is closed.
     pub fn has_healthy_route(&self, site: &Site) -> bool {
         site.routes
             .iter()
@@ -70,7 +69,6 @@ pub fn trunk_key((tenant, name): &TenantKey<TrunkName>) -> BreakerKey {
 }
 
 impl State {
-    /// The outage of a trunk whose breaker is open.
     pub fn trunk_outage(&self, trunk: &TenantKey<TrunkName>) -> Option<&OpenBreaker> {
         self.breakers.get(&trunk_key(trunk))?.open.as_ref()
     }

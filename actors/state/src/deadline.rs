@@ -72,7 +72,6 @@ impl State {
         }
     }
 
-    /// Takes a deadline back.
     pub fn cancel_deadline(&mut self, due: TimeMs, deadline: Deadline) {
         let entry = (due, deadline);
         if self.deadlines.remove(&entry) {

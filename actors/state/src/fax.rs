@@ -10,7 +10,6 @@ use crate::State;
 use crate::call::parties::lookup_number;
 
 impl State {
-    /// A fax line of the site.
     pub fn fax_line(&self, tenant: &TenantId, line: &str) -> Option<&FaxSpec> {
         self.site(tenant)?.faxes.get(line)
     }

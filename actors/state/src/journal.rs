@@ -15,7 +15,6 @@ pub struct Journal<K> {
 }
 
 impl<K> Journal<K> {
-    /// Records a change.
     pub fn push(&mut self, key: K) {
         if self.keys.len() == CAPACITY {
             self.keys.pop_front();

@@ -111,15 +111,12 @@ pub struct State {
     pub meta: MetaRow,
     /// The comparison of hashes made last.
     pub compare: compare::CompareRow,
-    /// Nodes by number.
     pub nodes: RowTable<NodeRow>,
-    /// Service addresses.
     pub addresses: RowTable<AddressRow>,
     /// Sites in force by tenant.
     pub sites: RowTable<Arc<SiteRow>>,
     /// Registrations that have bindings.
     pub registrations: RowTable<RegistrationRow>,
-    /// Agents.
     pub agents: RowTable<AgentRow>,
     /// Live calls.
     pub calls: RowTable<CallRow>,
@@ -133,7 +130,6 @@ pub struct State {
     pub figures: RowTable<StatsRow>,
     /// Counts of this entry by quarters of an hour.
     pub intervals: count::Intervals,
-    /// Trunks.
     pub trunks: RowTable<TrunkRow>,
     /// Circuit breakers of trunks and bots.
     pub breakers: RowTable<BreakerRow>,
@@ -149,7 +145,6 @@ pub struct State {
     pub bans: RowTable<BanRow>,
     /// Phones that do not answer.
     pub failing: RowTable<UnreachablePhoneRow>,
-    /// Opening hours.
     pub hours: RowTable<HoursRow>,
     /// Orphaned legs: legs of lost calls whose far ends are still to be told.
     pub orphaned_legs: RowTable<OrphanedLegRow>,
@@ -167,13 +162,11 @@ pub struct State {
     pub phones: RowTable<PhoneRow>,
     /// Forwards and do not disturb, for extensions that have set some.
     pub forwarding: RowTable<ForwardingRow>,
-    /// The caller blocklist.
     pub blocklist: RowTable<BlockRow>,
     /// Active outage notices.
     pub outages: RowTable<OutageRow>,
     /// The status of each checked target.
     pub targets: RowTable<TargetRow>,
-    /// IVR canaries.
     pub canaries: RowTable<CanaryRow>,
     /// Received faxes that wait to be e-mailed.
     pub fax_mail: RowTable<FaxMailRow>,
@@ -183,7 +176,6 @@ pub struct State {
     pub messages: RowTable<VoicemailRow>,
     /// Campaigns that have tasks, or have had some.
     pub campaigns: RowTable<CampaignRow>,
-    /// Lead lists.
     pub lead_lists: RowTable<strowger_model::outbound::list::LeadList>,
     /// How far the duties have come that one node carries out for all.
     pub progress: RowTable<JobCursor>,
@@ -203,7 +195,6 @@ pub struct State {
     pub acknowledgements: RowTable<AcknowledgementRow>,
     /// Commands and deadlines that panicked, by kind.
     pub quarantine: RowTable<QuarantineRow>,
-    /// Deadlines in order.
     pub deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
     pub occupied: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
@@ -414,7 +405,6 @@ impl State {
         self.sites.values().next()
     }
 
-    /// The site of a tenant.
     pub fn site(&self, tenant: &TenantId) -> Option<&Arc<Site>> {
         self.sites.get(tenant).map(|row| &row.site)
     }
@@ -436,7 +426,6 @@ impl State {
             .collect()
     }
 
-    /// The node that holds a service address.
     pub fn holder(&self, address: IpAddr) -> Option<NodeId> {
         self.addresses.get(&address).and_then(|row| row.holder)
     }
@@ -450,7 +439,6 @@ impl State {
         held.map(|row| row.address).chain(own)
     }
 
-    /// When the next deadline is due.
     pub fn next_deadline(&self) -> Option<TimeMs> {
         self.deadlines.first().map(|(due, _)| *due)
     }
@@ -473,7 +461,6 @@ impl State {
         u64::try_from(count).unwrap_or(u64::MAX)
     }
 
-    /// Calls a node owns.
     pub fn calls_of(&self, node: NodeId) -> impl Iterator<Item = &CallRow> {
         self.calls.values().filter(move |call| call.owner == node)
     }
@@ -505,7 +492,6 @@ impl State {
         mint(self.meta.index, n)
     }
 
-    /// True when these hours of a tenant are open.
     pub fn is_open(&self, tenant: &TenantId, hours: &HoursName) -> bool {
         let row = self.hours.get(&(tenant.clone(), hours.clone()));
         row.is_some_and(|row| row.is_open(self.meta.now))

@@ -48,7 +48,6 @@ pub fn restore_commands(now: TimeMs) -> [Command; 3] {
 }
 
 impl State {
-    /// The callbacks that are held.
     pub fn held_callbacks(&self) -> Vec<CallId> {
         let (hold, ids) = (&self.meta.restore_hold, self.callbacks.keys().copied());
         ids.filter(|id| hold.covers(&HeldWork::Callbacks, id.index()))

@@ -10,14 +10,12 @@ thread_local! {
     static IS_READING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The state as readers of one node share it.
 #[derive(Clone, Default)]
 pub struct SharedState {
     lock: Arc<RwLock<State>>,
     is_checked: bool,
 }
 
-/// A read lock on the state.
 pub struct StateGuard<'s> {
     state: RwLockReadGuard<'s, State>,
     is_checked: bool,

@@ -30,10 +30,8 @@ pub struct Step {
     pub blocks: Option<BlockedCalls>,
 }
 
-/// Calls that depend on a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockedCalls {
-    /// One call.
     Call(CallId),
     /// The call that this leg is billed to.
     Bill(LegId),

@@ -131,7 +131,6 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
     tables::declaration(table).is_readable(key, value)
 }
 
-/// The text as far as the audit trail keeps it.
 pub fn truncate_for_audit(mut text: String) -> String {
     let end = text.floor_char_boundary(limits::AUDIT_TEXT_BYTES);
     text.truncate(end);

@@ -22,29 +22,22 @@ use crate::store::Writer;
 
 /// A kind of row that the state holds in memory.
 pub trait StateRow: Serialize + DeserializeOwned + 'static {
-    /// The key that tells it from the others of its kind.
     type Key: RowKey;
-    /// Where it is stored.
     const TABLE: Table;
 
-    /// Its key.
     fn key(&self) -> Self::Key;
 
     /// Its field of the state.
     fn table(state: &State) -> &RowTable<Self>;
 
-    /// The same, to be changed.
     fn table_mut(state: &mut State) -> &mut RowTable<Self>;
 
-    /// Its key on disk.
     fn stored_key(&self) -> Vec<u8> {
         self.key().bytes()
     }
 }
 
-/// The key of a kind of row.
 pub trait RowKey: Clone + Ord + 'static {
-    /// The key as it is written on disk.
     fn bytes(&self) -> Vec<u8>;
 }
 
@@ -60,7 +53,6 @@ pub trait StoredTable {
     fn forget_changes(&mut self);
 }
 
-/// All rows of one kind, by key.
 pub struct RowTable<R: StateRow> {
     rows: BTreeMap<R::Key, R>,
     /// Rows to be written or deleted at the end of the entry.
@@ -121,7 +113,6 @@ impl<R: StateRow> RowTable<R> {
         }
     }
 
-    /// Adds a row, or replaces the one with its key.
     pub fn insert(&mut self, row: R) {
         let key = row.key();
         note(&mut self.changed, &key);
@@ -129,7 +120,6 @@ impl<R: StateRow> RowTable<R> {
         self.rows.insert(key, row);
     }
 
-    /// Removes the row with this key, if there is one.
     pub fn remove(&mut self, key: &R::Key) -> Option<R> {
         let row = self.rows.remove(key)?;
         note(&mut self.changed, key);

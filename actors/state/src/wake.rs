@@ -58,11 +58,9 @@ pub struct Changes<'s> {
     pub calls: Vec<&'s CallRow>,
     /// The final rows of the calls that it ended.
     pub closed: &'s [CallRow],
-    /// Agents.
     pub agents: Vec<&'s TenantKey<AgentId>>,
     /// Extensions whose registrations or DND changed.
     pub extensions: Vec<&'s TenantKey<Extension>>,
-    /// Its events.
     pub events: &'s [EventRow],
     /// The headers of its AMI user events.
     pub user_events: &'s [Vec<(String, String)>],
@@ -76,7 +74,6 @@ pub struct Changes<'s> {
 pub trait Observer: Send + Sync + 'static {
     /// False while it needs no entries.
     fn is_active(&self) -> bool;
-    /// An entry has been applied.
     fn applied(&self, state: &State, changes: &Changes<'_>);
     /// A snapshot has replaced the state.
     fn restored(&self, state: &State);

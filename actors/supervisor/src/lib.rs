@@ -53,7 +53,6 @@ impl Status {
     }
 }
 
-/// The status of all tasks, by name.
 pub fn tasks() -> BTreeMap<String, Status> {
     TASKS.lock().clone()
 }
@@ -63,7 +62,6 @@ pub async fn crashed() {
     CRASHED.notified().await;
 }
 
-/// The crash history of one task or actor.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Crashes {
     consecutive: u32,

@@ -11,7 +11,6 @@ pub enum AmdPhase {
     AwaitBeep,
 }
 
-/// The result of one phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AmdResult {
     /// A short greeting, then a pause.
@@ -25,7 +24,6 @@ pub enum AmdResult {
 }
 
 impl AmdResult {
-    /// The name in events and the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Human => "human",

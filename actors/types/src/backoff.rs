@@ -10,17 +10,14 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// From `first` up to `max`.
     pub const fn new(first: Duration, max: Duration) -> Self {
         Self { first, max }
     }
 
-    /// The same in seconds.
     pub const fn from_secs(first: u64, max: u64) -> Self {
         Self::new(Duration::from_secs(first), Duration::from_secs(max))
     }
 
-    /// The same in milliseconds.
     pub const fn from_millis(first: u64, max: u64) -> Self {
         Self::new(Duration::from_millis(first), Duration::from_millis(max))
     }
@@ -32,7 +29,6 @@ impl Backoff {
             .min(self.max)
     }
 
-    /// The same in milliseconds.
     pub fn delay_ms(self, retries: u32) -> u64 {
         u64::try_from(self.delay(retries).as_millis()).unwrap_or(u64::MAX)
     }

@@ -62,7 +62,6 @@ impl Codec {
         }
     }
 
-    /// The codec of a static payload type.
     pub const fn from_static_payload_type(payload_type: u8) -> Option<Self> {
         match payload_type {
             0 => Some(Self::Pcmu),

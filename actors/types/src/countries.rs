@@ -3,7 +3,6 @@
 //! Site files are read with this table, and dialled numbers are written for carriers. Nothing in it
 //! is looked up while a command is applied, so that nodes with another table decide alike.
 
-/// A country.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Country {
     /// Its two letters (ISO 3166-1).
@@ -150,7 +149,6 @@ pub fn lookup(text: &str) -> Option<&'static Country> {
     countries.find(|country| country.letters == name || country.code == code)
 }
 
-/// The country with this calling code; `None` for one that is not in the table.
 pub fn by_code(code: &str) -> Option<&'static Country> {
     COUNTRIES.iter().rev().find(|country| country.code == code)
 }

@@ -80,7 +80,6 @@ impl MasterKey {
         Some(Self { suite, bytes: own })
     }
 
-    /// Its suite.
     pub const fn suite(&self) -> Suite {
         self.suite
     }
@@ -122,9 +121,7 @@ pub struct SrtpKeys {
 /// sound. No packet says it, and none can be read without it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollover {
-    /// The stream.
     pub ssrc: u32,
-    /// The count.
     pub count: u32,
 }
 

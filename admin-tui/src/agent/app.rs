@@ -72,12 +72,9 @@ pub enum Mode {
     Choice(AgentKeyAction),
 }
 
-/// Something that happened.
 #[derive(Debug)]
 pub enum Msg {
-    /// A key was pressed.
     Key(KeyEvent),
-    /// Text was pasted.
     Paste(String),
     /// The mouse was pressed at this column and row.
     Click(u16, u16),
@@ -95,13 +92,11 @@ pub enum Msg {
     Listed(Result<Vec<Case>, Failure>),
     /// The exchange has an event for the agent, or the event stream has begun or ended.
     Changed,
-    /// Some time has passed.
     Tick,
     /// A signal ends the program.
     End,
 }
 
-/// Something that the caller must do.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Read the desk.
@@ -120,32 +115,26 @@ pub enum Effect {
     Change(String, Box<CaseRequest>),
     /// Skip an agent's required fields.
     SkipFields(String, FieldSkipRequest),
-    /// End the program.
     Quit,
 }
 
 /// A line for the agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
-    /// The text.
     pub text: String,
     /// True for a failure, which stays until the next key.
     pub is_bad: bool,
     until: i64,
 }
 
-/// The note of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Note {
-    /// The call.
     call: String,
-    /// The text.
     pub text: String,
     /// When it is to be sent; `None` once it was.
     pub due: Option<i64>,
 }
 
-/// The agent's screen.
 #[derive(Debug)]
 pub struct App {
     /// The desk as last read.
@@ -166,9 +155,7 @@ pub struct App {
     pub cases: Cases,
     /// All that belongs to the customer is shown with its fields.
     pub is_whole: bool,
-    /// Language of the screen.
     pub language: Language,
-    /// Time zone of the agent.
     pub zone: TimeZone,
     /// Places that the mouse can press, with the letter for which they stand.
     pub hits: Vec<(Rect, char)>,
@@ -196,7 +183,6 @@ pub struct App {
 }
 
 impl App {
-    /// A screen that knows nothing yet.
     pub fn new(language: Language, zone: TimeZone, now: i64) -> Self {
         Self {
             desk: Desk::default(),
@@ -287,7 +273,6 @@ impl App {
         effects
     }
 
-    /// True once the desk was read.
     pub fn is_loaded(&self) -> bool {
         !self.desk.agent.is_empty()
     }

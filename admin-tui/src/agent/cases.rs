@@ -26,7 +26,6 @@ pub fn due_at(case: &Case) -> Option<&str> {
     dates.min_by_key(|date| text::instant_ms(date).unwrap_or(i64::MAX))
 }
 
-/// True for a case of which a date has passed.
 pub fn is_overdue(case: &Case, at: &str) -> bool {
     let now = text::instant_ms(at).unwrap_or(i64::MIN);
     let due = due_at(case).and_then(text::instant_ms);

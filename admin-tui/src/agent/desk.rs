@@ -5,11 +5,9 @@ use strowger_api::{Desk, DeskOutcome, DeskStep};
 /// The agent's present work. The keys depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeskStage {
-    /// Not at work.
     SignedOut,
     /// Waits for a call.
     Free,
-    /// Pauses.
     Paused,
     /// The phone cannot be reached.
     NoPhone,
@@ -17,18 +15,15 @@ pub enum DeskStage {
     Rings,
     /// The agent calls somebody.
     Dials,
-    /// Talks.
     Talking,
     /// The other end hears music.
     Held,
     /// The agent asks a third party, and the caller hears music.
     Consulting,
-    /// Finishes the work after a call.
     WrapUp,
 }
 
 impl DeskStage {
-    /// The agent's present work.
     pub fn from_desk(desk: &Desk) -> Self {
         let call = desk.call.as_ref();
         let waits = desk.can.iter().any(|word| word == "answer");
@@ -50,7 +45,6 @@ impl DeskStage {
     }
 }
 
-/// The outcomes below those that were chosen.
 pub fn child_outcomes<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome] {
     let first = &desk.outcomes.tree[..];
     chosen.iter().fold(first, |level, name| {
@@ -62,9 +56,7 @@ pub fn child_outcomes<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome
 /// The answers that the agent has chosen in a script, in the call in which that was.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScriptProgress {
-    /// The call.
     pub call: String,
-    /// The script.
     pub script: String,
     /// The answers, from its first step on.
     pub answers: Vec<String>,

@@ -31,7 +31,6 @@ const OLD_S: i64 = 3_600;
 /// Styles, without colours if `NO_COLOR` is set.
 #[derive(Clone, Copy, Debug)]
 pub struct AgentTheme {
-    /// True for a screen with colours.
     pub has_color: bool,
 }
 

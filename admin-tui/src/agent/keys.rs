@@ -7,22 +7,17 @@ use super::desk::{DeskStage, required_fields};
 use super::talk::existing_case;
 use super::words::Text;
 
-/// The effect of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentKeyAction {
-    /// Answers the ringing phone.
     Answer,
     /// Leaves the caller to another agent.
     NotNow,
     /// Says which of several customers is on the line.
     Who,
-    /// Puts the other end on hold.
     Hold,
     /// Talks again.
     Resume,
-    /// Passes the caller on.
     Transfer,
-    /// Asks a colleague first.
     Consult,
     /// Calls a third party and adds it.
     Add,
@@ -34,7 +29,6 @@ pub enum AgentKeyAction {
     Join,
     /// Asks the customer for secret digits, which the agent does not hear.
     Secret,
-    /// Hangs up.
     HangUp,
     /// Records the talk, or pauses that.
     Record,
@@ -44,17 +38,12 @@ pub enum AgentKeyAction {
     Done,
     /// Ends a pause, or calls one off.
     Ready,
-    /// Signs in.
     SignIn,
-    /// Signs out.
     SignOut,
-    /// Calls a number.
     Dial,
     /// Calls the last caller.
     DialLast,
-    /// Pauses.
     Pause,
-    /// Writes the note.
     Note,
     /// Searches in questions and answers.
     Search,
@@ -82,7 +71,6 @@ pub enum AgentKeyAction {
     CloseToo,
     /// Answers the question for a missing field.
     Fill,
-    /// Skips the required fields, with a reason.
     SkipFields,
     /// Says that what is known of a customer is still right.
     Confirm,
@@ -131,16 +119,13 @@ impl AgentKeyAction {
     }
 }
 
-/// A key.
 #[derive(Debug)]
 pub struct AgentKeyBinding {
-    /// The letter.
     pub letter: char,
     /// Its word on the screen.
     pub word: Text,
     /// The stages in which it is there.
     stages: &'static [DeskStage],
-    /// Its effect.
     pub act: AgentKeyAction,
     /// The command that it gives; empty if it is there whether or not the exchange takes one.
     command: &'static str,

@@ -22,12 +22,9 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 /// The question for a missing field, or for one that may be old, and the answer so far.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FieldPrompt {
-    /// The field.
     pub field: MissingField,
-    /// The answer.
     pub text: String,
     due: Option<i64>,
-    /// The exchange has this answer.
     is_saved: bool,
 }
 
@@ -41,7 +38,6 @@ impl FieldPrompt {
         }
     }
 
-    /// The question for a field, with the first answer.
     pub fn new(field: MissingField, text: String, now: i64) -> Self {
         Self {
             due: (!text.is_empty()).then_some(now),
@@ -52,13 +48,11 @@ impl FieldPrompt {
     }
 }
 
-/// The things that an agent writes about a talk.
 #[derive(Debug, Default)]
 pub struct WrapUpEditor {
     call: String,
     /// The case that is opened or changed with the end of the talk.
     pub case: Option<CaseRequest>,
-    /// The next call with the customer.
     pub next: Option<NextCall>,
     /// The question that the agent has begun to answer.
     pub asked: Option<FieldPrompt>,
@@ -199,7 +193,6 @@ impl WrapUpEditor {
         text.unwrap_or_default()
     }
 
-    /// Changes the text of the case.
     pub fn edit_case_text(&mut self, change: impl FnOnce(&mut String), now: i64) {
         let Some(case) = &mut self.case else {
             return;
@@ -224,7 +217,6 @@ impl WrapUpEditor {
         self.due = Some(now + PAUSE_MS);
     }
 
-    /// Changes the answer to the question for a missing field.
     pub fn edit_answer(&mut self, change: impl FnOnce(&mut String), now: i64) {
         if let Some(asked) = &mut self.asked {
             change(&mut asked.text);
@@ -232,7 +224,6 @@ impl WrapUpEditor {
         }
     }
 
-    /// Postpones the answer's autosave.
     pub fn defer_answer(&mut self, now: i64) {
         if let Some(asked) = &mut self.asked {
             asked.due = asked.due.map(|_| now + PAUSE_MS);
@@ -287,19 +278,16 @@ impl WrapUpEditor {
     }
 }
 
-/// Adds a letter if there is room for it.
 pub fn push_char(text: &mut String, letter: char) {
     if !letter.is_control() && text.len() + letter.len_utf8() <= TEXT_BYTES {
         text.push(letter);
     }
 }
 
-/// Takes the last letter away.
 pub fn pop_char(text: &mut String) {
     text.pop();
 }
 
-/// A case in a few words.
 pub fn case_label(case: &Case) -> String {
     let parts = [case.title.as_str(), case.subject.as_str()];
     let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();

@@ -1,17 +1,13 @@
 //! The texts of the agent's screen, in English and in the words that the trade uses in Chinese.
 
-/// The language of the screen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Language {
-    /// English.
     #[default]
     English,
-    /// Chinese.
     Chinese,
 }
 
 impl Language {
-    /// The language of the environment.
     pub fn from_env() -> Self {
         let names = ["LC_ALL", "LC_MESSAGES", "LANG"];
         let mut set = names.iter().filter_map(|name| std::env::var(name).ok());
@@ -24,14 +20,12 @@ impl Language {
 
 macro_rules! texts {
     ($($name:ident $english:literal $chinese:literal)*) => {
-        /// A text of the screen.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Text {
             $($name,)*
         }
 
         impl Text {
-            /// The text in a language.
             pub fn say(self, language: Language) -> &'static str {
                 match (self, language) {
                     $((Self::$name, Language::English) => $english,

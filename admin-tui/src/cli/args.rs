@@ -75,7 +75,6 @@ pub struct Args {
     /// Shorthand for --output json
     #[arg(long, global = true, help_heading = EVERYWHERE)]
     pub json: bool,
-    /// The command.
     #[command(subcommand)]
     pub verb: AnyVerb,
 }
@@ -91,43 +90,36 @@ pub enum Verb {
     Cluster,
     /// Cluster time: show it, or confirm the date after a jump
     Clock {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::cluster::clock::ClockVerb,
     },
     /// Cluster CA: show, export or rotate it
     Ca {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::cluster::ca::CaVerb,
     },
     /// Reporting database: status, rebuild
     Reporting {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::operations::reporting::ReportingVerb,
     },
     /// Cluster nodes: list, invite, drain, remove
     Node {
-        /// The subcommand.
         #[command(subcommand)]
         verb: NodeVerb,
     },
     /// Site configuration: create, edit, validate, apply, roll back
     Site {
-        /// The subcommand.
         #[command(subcommand)]
         verb: SiteVerb,
     },
     /// Extensions, call forwarding and DND
     Extension {
-        /// The subcommand.
         #[command(subcommand)]
         verb: ExtensionVerb,
     },
     /// Phone provisioning
     Phone {
-        /// The subcommand.
         #[command(subcommand)]
         verb: PhoneVerb,
     },
@@ -135,37 +127,31 @@ pub enum Verb {
     Registration,
     /// Agents; without a subcommand, open the agent terminal for the token's agent
     Agent {
-        /// The subcommand.
         #[command(subcommand)]
         verb: Option<AgentVerb>,
     },
     /// ACD queues
     Queue {
-        /// The subcommand.
         #[command(subcommand)]
         verb: QueueVerb,
     },
     /// Business hours
     Hours {
-        /// The subcommand.
         #[command(subcommand)]
         verb: HoursVerb,
     },
     /// Active calls, call control and SIP traces
     Call {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CallVerb,
     },
     /// Queue callbacks and abandoned calls
     Callback {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CallbackVerb,
     },
     /// SIP trunks
     Trunk {
-        /// The subcommand.
         #[command(subcommand)]
         verb: TrunkVerb,
     },
@@ -173,13 +159,11 @@ pub enum Verb {
     Limit,
     /// IP addresses banned for failed authentication or account scanning
     Ban {
-        /// The subcommand.
         #[command(subcommand)]
         verb: BanVerb,
     },
     /// Inbound numbers (DIDs)
     Number {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::site::section::SectionVerb,
     },
@@ -193,33 +177,28 @@ pub enum Verb {
     Manual { directory: PathBuf },
     /// Outbound routes; test how a call would be routed
     Route {
-        /// The subcommand.
         #[command(subcommand)]
         verb: RouteVerb,
     },
     /// KPI targets: daily results, owners and the calls behind a breach
     Target {
-        /// What to do.
         #[command(subcommand)]
         verb: super::targets::TargetVerb,
     },
     /// Release a new IVR flow to a share of calls, with automatic rollback
     Canary {
-        /// What to do.
         #[command(subcommand)]
         verb: super::targets::CanaryVerb,
     },
     /// Edit IVR menus; test menus and flows
     #[command(name = "ivr", alias = "flow")]
     Flow {
-        /// The subcommand.
         #[command(subcommand)]
         verb: FlowVerb,
     },
     /// Test IVR lookups (data dips)
     #[command(name = "lookup", alias = "look-up")]
     LookUp {
-        /// The subcommand.
         #[command(subcommand)]
         verb: LookupVerb,
     },
@@ -227,38 +206,32 @@ pub enum Verb {
     Say(SayArgs),
     /// Customers, timelines, CRM sync and GDPR requests
     Customer {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CustomerVerb,
     },
     /// Customer segments and computed values
     Segment {
-        /// The subcommand.
         #[command(subcommand)]
         verb: SegmentVerb,
     },
     /// Outbound campaigns
     Campaign {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CampaignVerb,
     },
     /// Lead lists of campaigns
     List {
-        /// The subcommand.
         #[command(subcommand)]
         verb: LeadListVerb,
     },
     /// Campaign tasks (call list entries)
     Task {
-        /// The subcommand.
         #[command(subcommand)]
         verb: TaskVerb,
     },
     /// Do-not-call (DNC) list for campaigns
     #[command(name = "dnc", alias = "optout")]
     Optout {
-        /// The subcommand.
         #[command(subcommand)]
         verb: OptOutVerb,
         /// Use this client's list instead of the global one
@@ -267,25 +240,21 @@ pub enum Verb {
     },
     /// CRM records: products, purchases, leads and custom record types
     Record {
-        /// The subcommand.
         #[command(subcommand)]
         verb: RecordVerb,
     },
     /// Customer cases, such as complaints and repairs
     Case {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CaseVerb,
     },
     /// Appointments at service stations
     Appointment {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::crm::appointment::AppointmentVerb,
     },
     /// FAQ entries and their view counts
     Faq {
-        /// The subcommand.
         #[command(subcommand)]
         verb: FaqVerb,
         /// Only this client's entries
@@ -296,19 +265,16 @@ pub enum Verb {
     Alarm,
     /// Call, agent, queue and trunk actors, and the nodes they run on
     Actor {
-        /// The subcommand.
         #[command(subcommand)]
         verb: ActorVerb,
     },
     /// Send, list and download faxes
     Fax {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::fax::FaxVerb,
     },
     /// Reject inbound calls by number, prefix or withheld caller ID
     Blocklist {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::pbx::blocklist::BlocklistVerb,
     },
@@ -318,52 +284,44 @@ pub enum Verb {
     Search(Box<super::search::SearchArgs>),
     /// Read and search call transcripts
     Transcript {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::transcript::TranscriptVerb,
     },
     /// Ring trainees with a scripted caller; training time and scores
     Training {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::training::TrainingVerb,
     },
     /// Conversations by chat, e-mail, SMS, messenger and fax
     #[command(alias = "conversation")]
     Interaction {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::conversation::InteractionVerb,
     },
     /// Outage mode: play a notice to callers and offer a callback
     Outage {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::acd::outage::OutageVerb,
     },
     /// TLS certificates of the public DNS name and the nodes
     Certificate {
-        /// The subcommand.
         #[command(subcommand)]
         verb: CertificateVerb,
     },
     /// List and undo imports of customers and records
     #[command(alias = "imports")]
     Import {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::crm::import_runs::ImportVerb,
     },
     /// Outbound work that is held after a restore
     Restore {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::operations::restore_hold::RestoreVerb,
     },
     /// Pending and failed deliveries, and paused providers
     #[command(alias = "jobs")]
     Job {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::operations::job::JobVerb,
     },
@@ -372,26 +330,22 @@ pub enum Verb {
     /// Quality reviews, calibration and scores
     #[command(alias = "reviews", alias = "quality")]
     Review {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::quality::ReviewVerb,
     },
     /// Call recordings
     Recording {
-        /// The subcommand.
         #[command(subcommand)]
         verb: RecordingVerb,
     },
     /// Voicemail boxes and messages
     #[command(name = "voicemail", alias = "mailbox")]
     Mailbox {
-        /// The subcommand.
         #[command(subcommand)]
         verb: MailboxVerb,
     },
     /// Call detail records (CDRs)
     Cdr {
-        /// The subcommand.
         #[command(subcommand)]
         verb: Box<CdrVerb>,
     },
@@ -404,7 +358,6 @@ pub enum Verb {
     Staffing(Box<super::acd::planning::staffing::StaffingArgs>),
     /// Shifts, coverage and schedule adherence
     Shift {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::acd::planning::shift::ShiftVerb,
     },
@@ -412,13 +365,11 @@ pub enum Verb {
     Query(super::statistics::query::QueryArgs),
     /// HTML, saved and scheduled reports
     Report {
-        /// The subcommand.
         #[command(subcommand)]
         verb: super::statistics::report::ReportVerb,
     },
     /// Monthly billing statements for clients
     Statement {
-        /// The subcommand.
         #[command(subcommand)]
         verb: StatementVerb,
     },
@@ -438,13 +389,11 @@ pub enum Verb {
     },
     /// Users, invitation links and hot desking PINs
     User {
-        /// The subcommand.
         #[command(subcommand)]
         verb: UserVerb,
     },
     /// Access tokens for users and API clients
     Token {
-        /// The subcommand.
         #[command(subcommand)]
         verb: TokenVerb,
     },

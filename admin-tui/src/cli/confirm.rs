@@ -9,12 +9,10 @@ use super::Session;
 use crate::error::Failure;
 use crate::{limits, render};
 
-/// True if somebody sits at a terminal and can be asked.
 pub fn is_interactive() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
-/// True if the answer to a question is yes.
 pub fn prompt_yes_no(question: &str) -> Result<bool, Failure> {
     eprint!("{question} [yes/no] ");
     let mut answer = String::new();

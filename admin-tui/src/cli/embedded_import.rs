@@ -23,19 +23,14 @@ macro_rules! note {
 }
 pub(super) use note;
 
-/// What a file contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImportKind {
-    /// A campaign's leads.
     Leads,
-    /// Customers.
     Customers,
 }
 
-/// An import to run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ImportRun {
-    /// The importer.
     pub kind: ImportKind,
     /// Its command line arguments.
     pub arguments: Vec<String>,
@@ -53,12 +48,10 @@ pub type FileDigest = Arc<OnceLock<blake3::Hash>>;
 pub struct CancelFlag(Arc<AtomicBool>);
 
 impl CancelFlag {
-    /// Requests cancellation.
     pub fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// True once it was requested.
     pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -70,10 +63,8 @@ impl PartialEq for CancelFlag {
     }
 }
 
-/// How a column is read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnPreview {
-    /// Its heading.
     pub heading: String,
     /// The field that it is mapped to.
     pub field: Option<String>,
@@ -81,7 +72,6 @@ pub struct ColumnPreview {
     pub sample: Vec<String>,
 }
 
-/// An importer's output.
 #[derive(Debug)]
 pub enum ImportEvent {
     /// A pass over a table with these columns and this many rows begins.

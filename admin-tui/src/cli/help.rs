@@ -34,7 +34,6 @@ const GROUPS: [(&str, &str); 9] = [
     ),
 ];
 
-/// The parser of every command line.
 pub fn command() -> clap::Command {
     build(&|_| true)
 }

@@ -31,7 +31,6 @@ pub struct GenericListArgs {
     /// Only rows containing this text
     #[arg(long, value_name = "TEXT")]
     pub find: Option<String>,
-    /// Order and time.
     #[command(flatten)]
     pub order: ListDisplayArgs,
 }
@@ -48,7 +47,6 @@ pub struct TimeRange {
 }
 
 impl TimeRange {
-    /// The query parameters.
     pub fn query(&self) -> [(&'static str, Option<String>); 2] {
         let time = |text: &str| super::call::cdr::resolve_time(text, jiff::Timestamp::now());
         [
@@ -133,7 +131,6 @@ pub struct AgentListArgs {
     /// Filter by state, such as ready or talking
     #[arg(long, value_name = "STATE", value_parser = agent_state)]
     pub state: Option<StateFilter>,
-    /// Order and time.
     #[command(flatten)]
     pub order: ListDisplayArgs,
 }
@@ -156,12 +153,10 @@ pub struct CallListArgs {
     /// Filter by client
     #[arg(long, value_name = "NAME")]
     pub client: Option<String>,
-    /// Order and time.
     #[command(flatten)]
     pub order: ListDisplayArgs,
 }
 
-/// Lists agents.
 pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| {
         let team = one["team"].as_str().unwrap_or_default();
@@ -179,7 +174,6 @@ pub fn agents(session: &Session, asked: &AgentListArgs) -> Result<Exit, Failure>
     list(session, (request.target(), &shape::AGENT), &order, is_meant)
 }
 
-/// Lists live calls.
 pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| {
         let has = |number: &String| {

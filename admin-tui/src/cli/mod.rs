@@ -68,7 +68,6 @@ use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output, shape};
 use crate::{console, limits, nodes};
 
-/// Everything a command needs.
 pub struct Session {
     client: Client,
     output: Output,
@@ -296,7 +295,6 @@ fn patience(verb: &Verb) -> Duration {
 }
 
 impl Session {
-    /// Prints a list.
     fn list<T>(&self, request: Request<Vec<T>>, shape: &render::Shape) -> Result<Exit, Failure> {
         self.sorted(shape, self.client.call(request.json_items())?)
     }
@@ -313,7 +311,6 @@ impl Session {
         self.print(&render::list(self.output, shape, items))
     }
 
-    /// Prints the requested object.
     fn show<T>(&self, request: Request<T>, shape: &render::Shape) -> Result<Exit, Failure> {
         self.one(shape, &self.client.call(request.json())?)
     }
@@ -348,7 +345,6 @@ impl Session {
         Ok(zone.unwrap_or(TimeZone::UTC))
     }
 
-    /// Prints one item.
     fn one(&self, shape: &render::Shape, item: &Value) -> Result<Exit, Failure> {
         let mut item = item.clone();
         self.localise(shape, std::slice::from_mut(&mut item));
@@ -411,7 +407,6 @@ impl Session {
     }
 }
 
-/// Prints the answer of a command.
 fn print(text: &str) -> Result<Exit, Failure> {
     render::print(text)
         .map(|()| Exit::Done)

@@ -54,7 +54,6 @@ impl Rejects {
         }
     }
 
-    /// The rows rejected so far.
     pub fn count(&self) -> u64 {
         self.count
     }
@@ -73,7 +72,6 @@ impl Rejects {
         self.count += 1;
     }
 
-    /// Rejects a row.
     pub fn add(&mut self, row: &Row, reason: &str) {
         self.add_quietly(row, reason);
         if self.path.is_none() || self.count <= limits::DOUBTS_TOLD as u64 {

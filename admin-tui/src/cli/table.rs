@@ -80,7 +80,6 @@ impl TableArgs {
         Ok(self.options_in(Locale { country, timezone }, notation))
     }
 
-    /// The reader's options with a given locale.
     pub(super) fn options_in(&self, locale: Locale, notation: &NotationArgs) -> Options {
         Options {
             locale,
@@ -99,7 +98,6 @@ impl TableArgs {
         }
     }
 
-    /// Opens the file.
     pub fn source(&self) -> Result<Source, Failure> {
         Source::open(&self.file)
             .and_then(embedded_import::check_unchanged)
@@ -111,7 +109,6 @@ impl TableArgs {
         Table::open(&self.source()?, schema, options).map_err(|error| self.failure(error))
     }
 
-    /// The failure for an unreadable table.
     pub fn failure(&self, error: Error) -> Failure {
         failure("SW0912", &self.file, error)
     }
@@ -240,7 +237,6 @@ pub(super) fn print_result(
     session.one(shape, &result)
 }
 
-/// Prints the result of a dry run.
 pub(super) fn end_dry_run(
     session: &Session,
     table: &Table,

@@ -37,10 +37,8 @@ use crate::text;
 /// A priority above all others; the exchange cuts it to the highest there is.
 const FIRST: i64 = i64::MAX;
 
-/// A request that changes something.
 #[derive(Clone, Debug, PartialEq)]
 pub enum WriteRequest {
-    /// A command.
     Command(Action),
     /// The method, target and body of another request.
     Request(&'static str, String, Value),
@@ -58,12 +56,10 @@ impl WriteRequest {
     }
 }
 
-/// Something that the user does.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UserAction {
     /// The deed in the language of the user.
     pub what: String,
-    /// The request for it.
     pub order: WriteRequest,
     /// The request that takes it back, if there is one.
     pub back: Option<WriteRequest>,
@@ -208,7 +204,6 @@ impl App {
         }
     }
 
-    /// Takes the last deed back.
     pub(super) fn undo(&mut self, now: Instant) -> Vec<Effect> {
         if let Some(run) = self.marks.undo.clone() {
             return self.follow(Plan::Bulk(run));
@@ -237,7 +232,6 @@ impl App {
         self.follow(Plan::Now(undoing))
     }
 
-    /// Notes the result of a deed.
     pub(super) fn show_result(
         &mut self,
         deed: UserAction,

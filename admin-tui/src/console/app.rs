@@ -45,15 +45,11 @@ pub enum Mode {
     Browse,
     /// Letters go into the filter.
     Filter,
-    /// The help is shown.
     Help,
     /// Something harmful waits for y or n.
     Confirm(Box<UserAction>),
-    /// A bulk action is shown.
     Bulk(Box<BulkRun>),
-    /// A question waits for its answer.
     Ask(InputPrompt),
-    /// A form is open.
     Form(Box<Form>),
     /// The configuration history or an import is shown.
     Page(super::page::Page),
@@ -63,16 +59,11 @@ pub enum Mode {
     Link(String),
 }
 
-/// Something that happened.
 #[derive(Debug)]
 pub enum Msg {
-    /// A key was pressed.
     Key(KeyEvent),
-    /// The mouse was used.
     Mouse(MouseEvent),
-    /// Text was pasted.
     Paste(String),
-    /// The terminal changed its size.
     Resize,
     /// A request was answered by the node with this URL.
     Answered(Box<TopicResponse>, Endpoint),
@@ -90,15 +81,12 @@ pub enum Msg {
     Form(Box<Result<Outcome, Failure>>),
     /// The event stream of this node is open.
     Attached(Endpoint),
-    /// The event stream brought an event.
     Event(Box<Event>),
     /// The event stream was lost.
     Lost(String),
-    /// Some time has passed.
     Tick,
 }
 
-/// Something that the caller must do.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// Send a request.
@@ -113,20 +101,17 @@ pub enum Effect {
     Copy(String),
     /// Open this page in a browser.
     Browse(String),
-    /// End the console.
     Quit,
 }
 
 /// A short message on the status line.
 #[derive(Clone, Debug)]
 pub struct Notice {
-    /// The text.
     pub text: String,
     /// True for a failure. It stays until the next key.
     pub is_bad: bool,
 }
 
-/// The link to the cluster.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterConnection {
     /// The node that answered last.
@@ -140,13 +125,11 @@ pub struct ClusterConnection {
 /// Something that was opened, with the selected line.
 #[derive(Clone, Debug)]
 pub struct DetailPage {
-    /// The thing.
     pub target: Target,
     /// The selected line.
     pub selection: Selection,
 }
 
-/// The screen as last drawn.
 #[derive(Clone, Debug, SmartDefault)]
 pub struct LastFrame {
     /// Places that can be clicked.
@@ -161,14 +144,11 @@ pub struct LastFrame {
     pub parts: Vec<Pane>,
 }
 
-/// The console.
 #[derive(Debug, SmartDefault)]
 pub struct App {
     /// Data from the exchange.
     pub model: Model,
-    /// The language of the screen.
     pub languages: Languages,
-    /// The present view.
     #[default(View::Now)]
     pub view: View,
     /// The part of the first screen in which keys move.
@@ -179,13 +159,9 @@ pub struct App {
     pub mode: Mode,
     /// Things that were opened, each from the one before.
     pub opened: Vec<DetailPage>,
-    /// The link to the cluster.
     pub link: ClusterConnection,
-    /// The screen as last drawn.
     pub drawn: LastFrame,
-    /// The marked rows.
     pub marks: Marks,
-    /// The user has turned the detail pane off.
     pub hides_detail_pane: bool,
     /// The site sections that the user may edit, once known.
     pub site_sections: Option<Vec<strowger_api::SiteSection>>,
@@ -230,12 +206,10 @@ impl App {
         }
     }
 
-    /// The words of the user's language.
     pub fn translations(&self) -> &Translations {
         self.languages.current()
     }
 
-    /// The things that views are made from.
     pub fn view_context(&self, now: Instant) -> ViewContext<'_> {
         ViewContext {
             model: &self.model,
@@ -422,12 +396,10 @@ impl App {
         self.sorts.get(&part).copied()
     }
 
-    /// The filter of the present view.
     pub fn filter(&self) -> &str {
         self.filters.get(&self.view).map_or("", String::as_str)
     }
 
-    /// Index of the selected row in `grid`.
     pub fn selected_index(&self, part: Pane, grid: &Grid) -> Option<usize> {
         let selection = self.selections.get(&part);
         selection.map_or((!grid.rows.is_empty()).then_some(0), |one| {
@@ -448,7 +420,6 @@ impl App {
         Some((lines, place))
     }
 
-    /// The notice, until the next key.
     pub fn notice(&self) -> Option<&Notice> {
         self.notice.as_ref()
     }
@@ -626,7 +597,6 @@ impl App {
             .then(|| words.translate("not available here, or not permitted for your role"))
     }
 
-    /// Carries out a command.
     pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         if let Some(text) = self.refusal(act, now) {
             self.notice = Some(Notice {
@@ -702,7 +672,6 @@ impl App {
         };
     }
 
-    /// Turns the order of a sorted list round.
     pub(super) fn reverse_sort(&mut self, part: Pane) {
         if let Some(sort) = self.sorts.get_mut(&part) {
             sort.is_down = !sort.is_down;
@@ -830,7 +799,6 @@ impl App {
         }
     }
 
-    /// Moves the selection of the part in which keys move.
     pub(super) fn move_selection(&mut self, step: CursorMove, now: Instant) {
         let page = self.drawn.page;
         if let Some((lines, _)) = self.detail_lines(now) {

@@ -8,7 +8,6 @@ use super::keys::Verb;
 use super::target::Target;
 use crate::limits;
 
-/// The use of the answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PromptPurpose {
     /// This agent is paused for the reason.
@@ -25,7 +24,6 @@ pub enum PromptPurpose {
     Prefer(String),
     /// A party of this call is passed on to the number.
     PassOn {
-        /// The call.
         call: String,
         /// The party that passes it on asks there first.
         consult: bool,
@@ -44,12 +42,9 @@ pub enum PromptPurpose {
     Mark(String),
     /// Hours are opened or closed for the time.
     Hours {
-        /// The hours.
         hours: String,
-        /// True to open.
         open: bool,
     },
-    /// Something is done for a customer.
     Serve(CustomerAction),
     /// A configuration step continues.
     Config(super::act::config::Choice),
@@ -61,7 +56,6 @@ pub enum PromptPurpose {
     Command(Vec<super::act::menu::MenuCommand>),
 }
 
-/// Something that is done for a customer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CustomerAction {
     /// The case gets this owner.
@@ -100,12 +94,9 @@ pub enum PhoneAction {
     Message(String),
 }
 
-/// An answer that can be chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PromptChoice {
-    /// The value that the answer stands for.
     pub value: String,
-    /// How it is shown.
     pub label: String,
 }
 
@@ -138,14 +129,11 @@ pub enum PromptInputMode {
     Text,
 }
 
-/// A question that waits for its answer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InputPrompt {
     /// The question, in the language of the user.
     pub text: String,
-    /// The use of the answer.
     pub then: PromptPurpose,
-    /// The text typed so far.
     pub typed: String,
     items: Vec<PromptChoice>,
     freedom: PromptInputMode,
@@ -184,7 +172,6 @@ impl InputPrompt {
         }
     }
 
-    /// A prompt that accepts any text.
     pub fn free_text(text: String, then: PromptPurpose) -> Self {
         Self::new(text, then, Vec::new(), PromptInputMode::Text)
     }
@@ -225,7 +212,6 @@ impl InputPrompt {
         is_chosen.then_some(self.place.min(last))
     }
 
-    /// Adds a letter.
     pub fn push_char(&mut self, letter: char) {
         let most = match self.then {
             PromptPurpose::Message(_) | PromptPurpose::Mark(_) => limits::MESSAGE_CHARS_MAX,

@@ -13,7 +13,6 @@ const REARM_AFTER: Duration = Duration::from_secs(30);
 /// Decides when to ring.
 #[derive(Debug, Default)]
 pub struct Bell {
-    /// The user has turned it off.
     pub is_muted: bool,
     /// When each queue's thresholds were last seen in breach.
     breached: BTreeMap<(String, String), Instant>,

@@ -7,12 +7,9 @@ use std::time::{Duration, Instant};
 use super::model::Topic;
 use crate::limits;
 
-/// A request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchRequest {
-    /// The kind of data.
     pub topic: Topic,
-    /// The path to request.
     pub path: String,
 }
 
@@ -30,7 +27,6 @@ pub enum Freshness {
 }
 
 impl Freshness {
-    /// The highest age that the data may have.
     fn age_max(self) -> Duration {
         match self {
             Self::Live => limits::POLL_INTERVAL,
@@ -53,7 +49,6 @@ impl Freshness {
 /// Data that the screen shows.
 #[derive(Clone, Debug)]
 pub struct TopicSubscription {
-    /// The request for it.
     pub ask: FetchRequest,
     /// How closely the screen follows it.
     pub freshness: Freshness,
@@ -81,7 +76,6 @@ struct Book {
 pub struct FetchScheduler(BTreeMap<Topic, Book>);
 
 impl FetchScheduler {
-    /// Notes an answer.
     pub fn on_response(&mut self, topic: Topic, now: Instant) {
         let book = self.0.entry(topic).or_default();
         book.under_way = false;

@@ -22,7 +22,6 @@ pub const REMOVE: KeyCode = KeyCode::F(8);
 
 const ACRONYMS: &str = "amd api ca cps crm dnc faq id imap ivr mac pin sl sms smtp sql t38 url";
 
-/// What submitting a form does.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Purpose {
     /// Saves a configuration object.
@@ -33,16 +32,12 @@ pub enum Purpose {
     Operation(Box<super::resource::invocation::Invocation>),
 }
 
-/// An open form.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Form {
     /// The translated title.
     pub title: String,
-    /// What submitting it does.
     pub purpose: Purpose,
-    /// The fields.
     pub fields: Vec<Field>,
-    /// Index of the focused field.
     pub focus: usize,
     /// Why the last submission failed.
     pub error: Option<String>,

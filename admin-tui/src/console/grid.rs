@@ -15,13 +15,10 @@ use crate::text;
 /// The importance of a cell, which decides its style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// Ordinary text.
     Plain,
-    /// All is well.
     Good,
     /// The user should look at it.
     Warn,
-    /// Wrong.
     Bad,
     /// Less important.
     Dim,
@@ -30,9 +27,7 @@ pub enum Tone {
 /// A cell. Its text contains no control characters.
 #[derive(Clone, Debug)]
 pub struct Cell {
-    /// The text.
     pub text: String,
-    /// The importance.
     pub tone: Tone,
     /// Its place when the list is sorted; by the text if there is none.
     pub rank: Option<u64>,
@@ -47,22 +42,18 @@ pub fn text_cell(text: &str) -> Cell {
     }
 }
 
-/// A cell of optional text.
 pub fn optional_text_cell(text: Option<&str>) -> Cell {
     text.map_or_else(|| text_cell("-").tone(Tone::Dim), text_cell)
 }
 
-/// A cell of a number.
 pub fn number_cell(value: u64) -> Cell {
     text_cell(&value.to_string()).with_sort_key(value)
 }
 
-/// A cell of an optional number.
 pub fn optional_number_cell(value: Option<u64>) -> Cell {
     value.map_or_else(|| optional_text_cell(None), number_cell)
 }
 
-/// A cell of a duration.
 pub fn duration_cell(ms: Option<u64>) -> Cell {
     ms.map_or_else(
         || optional_text_cell(None),
@@ -71,7 +62,6 @@ pub fn duration_cell(ms: Option<u64>) -> Cell {
 }
 
 impl Cell {
-    /// The cell in another tone.
     pub fn tone(self, tone: Tone) -> Self {
         Self { tone, ..self }
     }
@@ -92,7 +82,6 @@ pub struct Column {
     pub head: &'static str,
     /// Minimum width in terminal columns.
     pub min: usize,
-    /// Alignment of its cells.
     pub align: Align,
     /// It gets all the space that its cells need before the others get any beyond their minimum.
     pub is_vital: bool,
@@ -126,10 +115,8 @@ pub const fn right(head: &'static str, min: usize) -> Column {
     }
 }
 
-/// A row.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// The thing that it stands for.
     pub target: Target,
     /// True if somebody should do something about it.
     pub is_urgent: bool,
@@ -139,7 +126,6 @@ pub struct Row {
     pub also: Option<String>,
 }
 
-/// A row of a thing.
 pub fn row(kind: TargetKind, id: &str, cells: Vec<Cell>) -> Row {
     Row {
         target: Target::new(kind, id),
@@ -168,10 +154,8 @@ impl HasTarget for Row {
     }
 }
 
-/// The column by which a list is sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sort {
-    /// Index of the column.
     pub column: usize,
     /// True if the greatest comes first.
     pub is_down: bool,
@@ -188,10 +172,8 @@ impl Sort {
     }
 }
 
-/// A list.
 #[derive(Clone, Debug)]
 pub struct Grid {
-    /// Columns.
     pub columns: &'static [Column],
     /// Their headings in the language of the user.
     pub heads: Vec<String>,
@@ -203,7 +185,6 @@ pub struct Grid {
     pub has_more: bool,
     /// Their number, if it is known.
     pub unsent: usize,
-    /// The headings are shown.
     pub has_heads: bool,
     /// The first layout, with the space it was made for.
     layout: OnceLock<(usize, layout::Layout)>,
@@ -320,20 +301,13 @@ pub struct Selection {
     place: usize,
 }
 
-/// A move in a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CursorMove {
-    /// One row up.
     Up,
-    /// One row down.
     Down,
-    /// A screen up.
     PageUp,
-    /// A screen down.
     PageDown,
-    /// To the first row.
     First,
-    /// To the last row.
     Last,
 }
 
@@ -359,7 +333,6 @@ impl Selection {
         self.target.as_ref()
     }
 
-    /// Index of the selected row in `rows`; `None` when there are no rows.
     pub fn index<T: HasTarget>(&self, rows: &[T]) -> Option<usize> {
         let last = rows.len().checked_sub(1)?;
         let is_near = rows.get(self.place).map(HasTarget::target) == Some(self.target.as_ref());
@@ -369,13 +342,11 @@ impl Selection {
         Some(found.unwrap_or(self.place.min(last)))
     }
 
-    /// Selects the row with this index.
     pub fn select<T: HasTarget>(&mut self, place: usize, rows: &[T]) {
         self.place = place;
         self.target = rows.get(place).and_then(|row| row.target().cloned());
     }
 
-    /// Moves the selection in `rows`.
     pub fn step<T: HasTarget>(&mut self, step: CursorMove, rows: &[T], page: usize) {
         if let Some(place) = self.index(rows) {
             self.select(step.apply(place, rows.len(), page), rows);

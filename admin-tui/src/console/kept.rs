@@ -13,9 +13,7 @@ use super::view::Pane;
 /// All that a list depends on, beside the data and the language.
 #[derive(Debug, PartialEq, Eq)]
 pub struct GridCacheKey {
-    /// The filter.
     pub filter: String,
-    /// The order.
     pub sort: Option<Sort>,
     /// The second of the exchange's clock, because times in the rows go on.
     pub second: Option<i64>,

@@ -11,21 +11,15 @@ use super::view::View;
 /// A deed that concerns the selected thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
-    /// Pauses an agent.
     Pause,
-    /// Makes an agent ready.
     Ready,
-    /// Signs an agent in.
     SignIn,
-    /// Signs an agent out.
     SignOut,
     /// Moves agents to a team or queue.
     Move,
-    /// Writes a message to an agent.
     Message,
     /// Notes that somebody looks after an agent who has called for help.
     HelpSeen,
-    /// Acknowledges an alarm.
     Acknowledge,
     /// Lets a caller go first.
     First,
@@ -37,13 +31,10 @@ pub enum Verb {
     Edit,
     /// Creates an invitation link for an agent.
     Invite,
-    /// Ends a call.
     HangUp,
-    /// Listens to a call.
     Listen,
     /// Talks to the agent of a call, unheard by the customer.
     Whisper,
-    /// Joins a call.
     Barge,
     /// Takes the place of the agent in a call.
     TakeOver,
@@ -57,7 +48,6 @@ pub enum Verb {
     TakeBack,
     /// Lets the party on hold, the one that was asked and the one that asks talk with each other.
     JoinAll,
-    /// Parks a party of a call.
     Park,
     /// Records a call, or pauses that.
     Record,
@@ -83,7 +73,6 @@ pub enum Verb {
     Dismiss,
     /// Deletes a message.
     Delete,
-    /// Forwards the calls of an extension.
     Forward,
     /// Keeps the phones of an extension from ringing.
     Silence,
@@ -97,7 +86,6 @@ pub enum Verb {
     Open,
     /// Closes hours for a while.
     Close,
-    /// Toggles night mode.
     NightMode,
     /// Lets hours follow the site again.
     Follow,
@@ -113,7 +101,6 @@ pub enum Verb {
     Date,
     /// Closes a case.
     Settle,
-    /// Opens a closed case again.
     Reopen,
     /// Pauses a campaign.
     Halt,
@@ -125,10 +112,8 @@ pub enum Verb {
     Drop,
 }
 
-/// Effect of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConsoleKeyAction {
-    /// Shows a view.
     Show(View),
     /// Goes on to the next part of the screen, or to the next view.
     Next,
@@ -144,7 +129,6 @@ pub enum ConsoleKeyAction {
     Find,
     /// Sorts the list by the next column.
     Sort,
-    /// Marks or unmarks the selected row.
     ToggleMark,
     /// Marks all rows, or none.
     MarkAll,
@@ -156,11 +140,9 @@ pub enum ConsoleKeyAction {
     Turn,
     /// Looks at another time.
     Past(PastKey),
-    /// Shows or hides the help.
     Help,
     /// Begins to type a command.
     Command,
-    /// Takes the last act back.
     Undo,
     /// Creates a configuration object.
     New,
@@ -176,7 +158,6 @@ pub enum ConsoleKeyAction {
     ReadOnly,
     /// Turns the threshold bell on or off.
     Bell,
-    /// Ends the console.
     Quit,
     /// Does something to the selected thing.
     Do(Verb),
@@ -189,7 +170,6 @@ pub enum ConsoleKeyAction {
 }
 
 impl ConsoleKeyAction {
-    /// True if it changes something at the exchange.
     pub fn is_mutating(self) -> bool {
         matches!(self, Self::Undo | Self::New | Self::Settings | Self::Import)
             || matches!(self, Self::Do(verb) if verb != Verb::DryRun)
@@ -199,7 +179,6 @@ impl ConsoleKeyAction {
 /// One command.
 #[derive(Debug)]
 pub struct Binding {
-    /// Keys that trigger it.
     pub keys: &'static [KeyCode],
     /// The name of the keys, as shown to the user.
     pub name: &'static str,
@@ -209,7 +188,6 @@ pub struct Binding {
     pub help: &'static str,
     /// The things that it is for; none for a command that needs no thing.
     pub on: &'static [TargetKind],
-    /// Its effect.
     pub act: ConsoleKeyAction,
 }
 

@@ -18,30 +18,24 @@ use super::resource::permissions::Permissions;
 use super::trial::{DryRunPage, DryRunProgress};
 use crate::text;
 
-/// A kind of data that the console requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     /// The content of the first screen.
     Board,
-    /// Agents.
     Agents,
     /// Live calls.
     Calls,
     /// Callers who gave up and were not reached since.
     Unreached,
-    /// Callbacks.
     Callbacks,
-    /// Mailboxes.
     Mailboxes,
     /// The messages of one mailbox.
     Messages,
     /// Registered phones.
     Phones,
-    /// Nodes.
     Nodes,
     /// Name, leader and service addresses.
     Cluster,
-    /// Trunks.
     Trunks,
     /// Open conversations.
     Conversations,
@@ -49,15 +43,12 @@ pub enum Topic {
     MessageProblems,
     /// Disputed and recent quality reviews.
     Reviews,
-    /// One review.
     Review,
     /// One conversation with its latest messages.
     Transcript,
     /// A page of the open generic list.
     Resource,
-    /// Schedule adherence.
     Adherence,
-    /// Opening hours.
     Hours,
     /// Customers that were looked for.
     Customers,
@@ -75,15 +66,12 @@ pub enum Topic {
     Outcomes,
     /// The calls with one of these outcomes.
     Talks,
-    /// Cases.
     Cases,
     /// One case with its notes.
     Case,
-    /// The kinds of case.
     CaseKinds,
     /// Cases by kind and product.
     Causes,
-    /// Campaigns.
     Campaigns,
     /// The lead lists of a campaign.
     LeadLists,
@@ -103,7 +91,6 @@ pub enum Topic {
     Unwritten,
     /// Targets and canaries.
     Targets,
-    /// Recordings.
     Recordings,
     /// The list of a replay, a day or a full-text search.
     Past,
@@ -202,7 +189,6 @@ pub struct PathResponse<T> {
 }
 
 impl<T> PathResponse<T> {
-    /// A value that was told at this path.
     pub fn new(path: &str, value: T) -> Self {
         let path = path.to_owned();
         Self { path, value }
@@ -217,25 +203,20 @@ impl<T> PathResponse<T> {
 /// The records of one kind that belong to a customer, the newest first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CustomerRecords {
-    /// The kind with its fields.
     pub kind: api::Kind,
-    /// The records.
     pub records: Vec<api::Record>,
 }
 
 /// Cases of the last 30 days: what makes people call.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CaseCauses {
-    /// By kind.
     pub kinds: Vec<api::CaseCount>,
-    /// By product.
     pub products: Vec<api::CaseCount>,
 }
 
 /// Customers by the four steps, and by segment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FunnelData {
-    /// The steps.
     pub steps: api::SalesFunnel,
     /// The segments, with the last look at all customers.
     pub segments: api::CustomerSegments,
@@ -244,7 +225,6 @@ pub struct FunnelData {
 /// A conversation in detail.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Transcript {
-    /// The conversation.
     pub conversation: api::Conversation,
     /// Its latest messages.
     pub messages: Vec<api::ConversationMessage>,
@@ -252,103 +232,58 @@ pub struct Transcript {
     pub offers: Vec<api::Explanation>,
 }
 
-/// An answer to a request.
 #[derive(Clone, Debug)]
 pub enum TopicResponse {
     /// From a shared snapshot of this age, which lacks later changes.
     Aged(Box<TopicResponse>, Duration),
-    /// To [`Topic::Board`].
     Board(Box<Board>),
-    /// To [`Topic::Agents`].
     Agents(Vec<Agent>),
-    /// To [`Topic::Calls`].
     Calls(Vec<Call>),
-    /// To [`Topic::Unreached`].
     Unreached(Vec<AbandonedCaller>),
-    /// To [`Topic::Callbacks`].
     Callbacks(Vec<Callback>),
-    /// To [`Topic::Mailboxes`].
     Mailboxes(Vec<Mailbox>),
-    /// To [`Topic::Messages`].
     Messages(Vec<VoicemailMessage>),
-    /// To [`Topic::Phones`].
     Phones(Vec<Registration>),
-    /// To [`Topic::Nodes`].
     Nodes(Vec<Node>),
-    /// To [`Topic::Cluster`].
     Cluster(Cluster),
-    /// To [`Topic::Trunks`].
     Trunks(Vec<Trunk>),
-    /// To [`Topic::Conversations`].
     Conversations(Vec<api::Conversation>),
-    /// To [`Topic::MessageProblems`].
     MessageProblems(Vec<api::MessageProblem>),
-    /// To [`Topic::Reviews`].
     Reviews(Vec<api::ReviewSummary>),
-    /// To [`Topic::Review`].
     Review(Box<api::ReviewDetail>),
-    /// To [`Topic::Transcript`].
     Transcript(Box<Transcript>),
-    /// To [`Topic::Resource`].
     Resource(PathResponse<serde_json::Value>),
-    /// To [`Topic::Adherence`].
     Adherence(Vec<api::Adherence>),
-    /// To [`Topic::Hours`].
     Hours(Vec<Hours>),
-    /// To [`Topic::Customers`].
     Customers(Vec<Customer>),
-    /// To [`Topic::Card`].
     Card(Box<CustomerCard>),
-    /// To [`Topic::Belongings`].
     Belongings(PathResponse<Vec<CustomerRecords>>),
-    /// To [`Topic::OwnCases`].
     OwnCases(PathResponse<CasePage>),
-    /// To [`Topic::Versions`].
     Versions(PathResponse<Vec<PastVersion>>),
-    /// To [`Topic::Talk`].
     Talk(Box<Cdr>),
-    /// To [`Topic::Outcomes`].
     Outcomes(PathResponse<Vec<CallStats>>),
-    /// To [`Topic::Talks`].
     Talks(PathResponse<Vec<Cdr>>),
-    /// To [`Topic::Cases`].
     Cases(CasePage),
-    /// To [`Topic::Case`].
     Case(Box<Case>),
-    /// To [`Topic::CaseKinds`].
     CaseKinds(Vec<CaseKind>),
-    /// To [`Topic::Causes`].
     Causes(CaseCauses),
-    /// To [`Topic::Campaigns`].
     Campaigns(Vec<Campaign>),
-    /// To [`Topic::LeadLists`].
     LeadLists(Vec<api::LeadList>),
-    /// To [`Topic::Tasks`].
     Tasks(PathResponse<TaskPage>),
-    /// To [`Topic::Task`].
     Task(Box<Task>),
-    /// To [`Topic::Trial`].
     Trial(DryRunPage),
-    /// To [`Topic::Steps`].
     Steps(Box<FunnelData>),
-    /// To [`Topic::Members`].
     Members(PathResponse<Vec<Customer>>),
-    /// To [`Topic::Permissions`].
     Permissions(Permissions),
-    /// To [`Topic::Unwritten`].
     Unwritten(Vec<PendingWriteBack>),
-    /// To [`Topic::Targets`].
     Targets((Vec<KpiTarget>, Vec<Canary>)),
-    /// To [`Topic::Recordings`].
     Recordings(Vec<Recording>),
     /// To [`Topic::Past`] or [`Topic::PastDetail`].
     Past(Topic, Box<PastResponse>),
-    /// To [`Topic::History`].
     History(PathResponse<Option<api::CdrPage>>),
 }
 
 impl TopicResponse {
-    /// The topic it answers.
     pub fn topic(&self) -> Topic {
         match self {
             Self::Aged(response, _) => response.topic(),
@@ -448,25 +383,19 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
 pub struct Model {
     /// The content of the first screen.
     pub board: Board,
-    /// Agents.
     pub agents: Vec<Agent>,
     /// Live calls.
     pub calls: Vec<Call>,
     /// Callers who gave up and were not reached since.
     pub unreached: Vec<AbandonedCaller>,
-    /// Callbacks.
     pub callbacks: Vec<Callback>,
-    /// Mailboxes.
     pub mailboxes: Vec<Mailbox>,
     /// The messages of the mailbox that is open.
     pub messages: Vec<VoicemailMessage>,
     /// Registered phones.
     pub phones: Vec<Registration>,
-    /// Nodes.
     pub nodes: Vec<Node>,
-    /// The cluster, once answered.
     pub cluster: Option<Cluster>,
-    /// Trunks.
     pub trunks: Vec<Trunk>,
     /// Open conversations.
     pub conversations: Vec<api::Conversation>,
@@ -482,7 +411,6 @@ pub struct Model {
     pub resources: Resources,
     /// Schedule adherence today.
     pub adherence: Vec<api::Adherence>,
-    /// Opening hours.
     pub hours: Vec<Hours>,
     /// Customers that were looked for.
     pub customers: Vec<Customer>,
@@ -500,15 +428,12 @@ pub struct Model {
     pub outcomes: PathResponse<Vec<CallStats>>,
     /// The calls with one of its outcomes.
     pub talks: PathResponse<Vec<Cdr>>,
-    /// Cases.
     pub cases: CasePage,
     /// The case that is open.
     pub case: Option<Box<Case>>,
-    /// The kinds of case.
     pub case_kinds: Vec<CaseKind>,
     /// Cases by kind and product.
     pub causes: CaseCauses,
-    /// Campaigns.
     pub campaigns: Vec<Campaign>,
     /// Lead lists of the campaign that is open.
     pub lead_lists: Vec<api::LeadList>,
@@ -526,7 +451,6 @@ pub struct Model {
     pub permissions: Permissions,
     /// Calls that are still to be written to a company's own system.
     pub unwritten: Vec<PendingWriteBack>,
-    /// Targets and canaries.
     pub targets: (Vec<KpiTarget>, Vec<Canary>),
     /// Recordings, newest first.
     pub recordings: Vec<Recording>,
@@ -659,7 +583,6 @@ impl Model {
             .find(|cdr| cdr.call == call)
     }
 
-    /// An agent.
     pub fn agent(&self, id: &str) -> Option<&Agent> {
         // Nodes send them sorted, but the API does not promise it.
         match self
@@ -702,7 +625,6 @@ impl Model {
         known.max_by(|one, other| one.changed_at.cmp(&other.changed_at))
     }
 
-    /// A campaign.
     pub fn campaign(&self, name: &str) -> Option<&Campaign> {
         self.campaigns.iter().find(|campaign| campaign.name == name)
     }

@@ -13,7 +13,6 @@ use super::view::{Pane, View};
 /// Rows by which a turn of the wheel moves.
 const WHEEL_ROWS: usize = 3;
 
-/// Effect of a click.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClickAction {
     /// That of this key.
@@ -22,23 +21,18 @@ pub enum ClickAction {
     Row(Pane, usize),
     /// Sorts the list by a column, or turns its order round.
     Head(Pane, usize),
-    /// Shows a view.
     Show(View),
     /// Chooses an answer of the question that is open.
     Answer(usize),
 }
 
-/// A place on the screen that can be clicked.
 #[derive(Clone, Copy, Debug)]
 pub struct HitArea {
-    /// Where it is.
     pub area: Rect,
-    /// Effect of a click.
     pub hit: ClickAction,
 }
 
 impl App {
-    /// Handles a click or a turn of the wheel.
     pub(super) fn handle_mouse(&mut self, mouse: MouseEvent, now: Instant) -> Vec<Effect> {
         let place = Position::new(mouse.column, mouse.row);
         // The spot that was drawn last lies on top.

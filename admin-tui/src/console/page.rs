@@ -14,7 +14,6 @@ pub type PageKey = ((&'static str, KeyCode), &'static str);
 const ESC: (&str, KeyCode) = ("Esc", KeyCode::Esc);
 const YES: (&str, KeyCode) = ("y", KeyCode::Char('y'));
 
-/// An open page.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Page {
     /// The configuration history.

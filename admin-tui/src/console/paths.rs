@@ -83,7 +83,6 @@ pub fn history(search: &str) -> String {
         .to_string()
 }
 
-/// The customers of a segment.
 pub fn members(name: &str) -> String {
     let limit = limits::MEMBERS_SHOWN;
     ops::customer_list()

@@ -21,7 +21,6 @@ static HOOK: Once = Once::new();
 
 /// The terminal while the console uses it. Dropping this restores it.
 pub struct Screen {
-    /// The terminal to draw on.
     pub terminal: Terminal<CrosstermBackend<Stdout>>,
 }
 

@@ -10,14 +10,11 @@ use crate::limits;
 pub struct DryRunPage {
     /// The path at which it was asked for.
     pub path: String,
-    /// The answer.
     pub part: CampaignDryRun,
 }
 
-/// A dry run.
 #[derive(Clone, Debug, Default)]
 pub struct DryRunProgress {
-    /// The campaign.
     pub campaign: String,
     /// All parts so far.
     pub sum: CampaignDryRun,
@@ -26,7 +23,6 @@ pub struct DryRunProgress {
 }
 
 impl DryRunProgress {
-    /// A dry run that begins now.
     pub fn for_campaign(campaign: &str) -> Self {
         let mut trial = Self {
             campaign: campaign.to_owned(),
@@ -41,7 +37,6 @@ impl DryRunProgress {
         self.next.as_deref()
     }
 
-    /// Ends it before its time.
     pub fn stop(&mut self) {
         self.next = None;
     }

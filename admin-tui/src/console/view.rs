@@ -108,7 +108,6 @@ impl View {
         Self::ALL[(place + step) % Self::ALL.len()]
     }
 
-    /// The topic that its list shows.
     pub fn topic(self) -> Topic {
         match self {
             Self::Now | Self::Queues | Self::Alarms | Self::Channels => Topic::Board,

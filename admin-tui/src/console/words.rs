@@ -53,7 +53,6 @@ pub const fn english(text: &'static str) -> &'static str {
     text
 }
 
-/// A language.
 #[derive(Clone, Debug, Default)]
 pub struct Translations {
     /// Translations by the English text; empty for English itself.
@@ -81,7 +80,6 @@ impl Translations {
         self.find(english).unwrap_or(english)
     }
 
-    /// The translation of a text, if there is one.
     pub fn find(&self, english: &str) -> Option<&str> {
         self.texts.get(english).map(String::as_str)
     }
@@ -148,12 +146,10 @@ impl Languages {
         Ok(languages)
     }
 
-    /// The present language.
     pub fn current(&self) -> &Translations {
         self.all.get(self.present).unwrap_or(&self.all[0])
     }
 
-    /// Changes to the next language.
     pub fn cycle(&mut self) {
         self.present = (self.present + 1) % self.all.len();
     }

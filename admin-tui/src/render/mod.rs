@@ -32,7 +32,6 @@ pub enum Output {
     Csv,
 }
 
-/// A list as text.
 pub fn list(output: Output, shape: &Shape, items: &[Value]) -> String {
     match output {
         Output::Table => table::list(shape, items),
@@ -41,7 +40,6 @@ pub fn list(output: Output, shape: &Shape, items: &[Value]) -> String {
     }
 }
 
-/// One object as text.
 pub fn one(output: Output, shape: &Shape, item: &Value) -> String {
     match output {
         Output::Table => table::one(shape, item),

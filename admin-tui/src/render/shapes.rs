@@ -1,6 +1,5 @@
 //! The columns for each kind of object.
 
-/// The columns of one kind of object.
 #[derive(Debug)]
 pub struct Shape {
     /// Heading and field of each table column.
@@ -30,7 +29,6 @@ macro_rules! shapes {
     ($($(#[$doc:meta])* $name:ident: [$($head:literal $field:literal),* $(,)?],
         csv $([$($csv:literal)*])? $(as $same:ident)?
         $(, sort_aliases [$($alias:literal $target:literal),*])?;)*) => {
-        /// The shapes by name of the object.
         pub mod shape {
             use super::Shape;
             $($(#[$doc])* pub static $name: Shape = Shape {

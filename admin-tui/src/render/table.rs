@@ -7,7 +7,6 @@ use super::shapes::{Shape, shape};
 use super::terminal;
 use crate::text;
 
-/// The alignment of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Align {
     /// Words.
@@ -32,7 +31,6 @@ pub fn localise(answer: &mut Value, zone: &TimeZone) {
     }
 }
 
-/// True if a field of this name has a time.
 pub(super) fn is_time(field: &str) -> bool {
     field == "at" || field.ends_with("_at")
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 pub struct BootTime(Duration);
 
 impl BootTime {
-    /// Now.
     pub fn now() -> Self {
         let now = nix::time::clock_gettime(nix::time::ClockId::CLOCK_BOOTTIME)
             .expect("Linux has CLOCK_BOOTTIME since 2.6.39");
@@ -19,12 +18,10 @@ impl BootTime {
         Self(span)
     }
 
-    /// This moment plus `span`.
     pub fn plus(self, span: Duration) -> Self {
         Self(self.0 + span)
     }
 
-    /// This moment minus `span`.
     pub fn minus(self, span: Duration) -> Self {
         Self(self.0.saturating_sub(span))
     }

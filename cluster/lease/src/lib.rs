@@ -32,10 +32,8 @@ pub use crate::boot_time::BootTime;
 pub use crate::clock::ClusterClock;
 pub use crate::pulse::{Heartbeat, HeartbeatTracker, VotersHash};
 
-/// Asks for a lease.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeaseRequest {
-    /// Incarnation of the node that asks.
     pub incarnation: IncarnationNumber,
     /// The node's estimate of how far its clock is from the leader's, in ms.
     pub offset_ms: i64,
@@ -103,7 +101,6 @@ impl Leases {
         }
     }
 
-    /// Length of the leases that this node grants.
     pub fn length(&self) -> Duration {
         self.state.lock().length
     }
@@ -114,7 +111,6 @@ impl Leases {
         state.others = state.others.max(Some(length));
     }
 
-    /// This node became the leader, or stopped being it.
     pub fn set_leading(&self, leads: bool, now: BootTime) {
         let mut state = self.state.lock();
         if leads == state.leader_since.is_some() {

@@ -101,7 +101,6 @@ struct Peer {
 }
 
 impl HeartbeatTracker {
-    /// For the node `own`, which started at `now`.
     pub fn new(own: NodeNumber, now: BootTime) -> Self {
         let state = State {
             started: now,
@@ -264,7 +263,6 @@ impl HeartbeatTracker {
         true
     }
 
-    /// The machine of `node` has answered a probe.
     pub fn on_probe_response(&self, node: NodeNumber, now: BootTime) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
             (peer.machine_heard, peer.probes) = (now, 0);

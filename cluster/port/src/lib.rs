@@ -37,7 +37,6 @@ macro_rules! tables {
         }
 
         impl Table {
-            /// Every table.
             pub const ALL: [Self; [$($number),*].len()] = [$(Self::$table),*];
 
             /// Its name, as an operator reads it.
@@ -268,7 +267,6 @@ impl Table {
         self as u8 >= 64
     }
 
-    /// The table with this number; `None` when this version knows none.
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|table| *table as u8 == number)
     }
@@ -279,7 +277,6 @@ pub type Row = (Vec<u8>, Vec<u8>);
 
 /// Reading committed rows. Cheap to clone behind an `Arc`, usable from any thread.
 pub trait RowsRead {
-    /// The value at `key`, or `None`.
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>>;
 
     /// Rows whose key starts with `prefix` and is greater than `after` (when given),
@@ -315,7 +312,6 @@ impl Rows for NoRows {
 
 /// The rows as `apply` sees them: committed rows under the writes of this batch.
 pub trait Rows: RowsRead {
-    /// Sets the value at `key`.
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>);
 
     /// The same for a key that has no row. If it is removed again soon, the disk need not see it at all.
@@ -354,9 +350,7 @@ pub struct EntryMeta {
 /// Identifies one request of one proposer, so that a retry is recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The node that proposed.
     pub node: NodeNumber,
-    /// The incarnation of that node.
     pub incarnation: IncarnationNumber,
     /// Rises by one with each request of that incarnation, from 1.
     pub sequence: u64,
@@ -367,7 +361,6 @@ pub struct RequestId {
 pub struct Proposal {
     /// The id of the request; for a repeated one, the machine returns the reply it has kept.
     pub request: RequestId,
-    /// The encoded command.
     #[serde(with = "crate::encoding::bytes")]
     pub command: Vec<u8>,
 }
@@ -415,7 +408,6 @@ pub trait Machine: Send + 'static {
     fn state_hash(&self) -> [u8; 16];
 }
 
-/// The outcome of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// Committed and applied; the machine's encoded reply (which may itself say
@@ -467,5 +459,4 @@ pub trait Proposer: Send + Sync + 'static {
     ) -> ProposeFuture<'_>;
 }
 
-/// A shared proposer.
 pub type SharedProposer = Arc<dyn Proposer>;

@@ -21,7 +21,6 @@ pub struct LogTime {
 pub struct ClockStep {
     /// The date of the entry that contains the step, in ms since 1970 UTC.
     pub date_ms: u64,
-    /// Why the date was different.
     pub cause: StepCause,
 }
 

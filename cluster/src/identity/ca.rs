@@ -40,7 +40,6 @@ pub struct CaSet {
     admin_keys: Vec<(u64, [u8; 32])>,
 }
 
-/// A step of a CA rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaStep {
     /// Generates the next CA.

@@ -106,7 +106,6 @@ pub fn generate_ca(
 pub struct NodeKey(KeyPair);
 
 impl NodeKey {
-    /// Makes a key.
     pub fn generate() -> Result<Self, IdentityError> {
         KeyPair::generate().map(Self).map_err(failed)
     }

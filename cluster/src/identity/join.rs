@@ -16,7 +16,6 @@ use crate::raft::wall_clock_ms;
 use crate::store::{decode, encode};
 use crate::transport::{resolve, tls, wire};
 
-/// The request of a newcomer.
 #[derive(Serialize, Deserialize)]
 pub struct BootstrapRequest {
     /// Secret of its join token.
@@ -29,24 +28,17 @@ pub struct BootstrapRequest {
     pub node: Option<NodeNumber>,
 }
 
-/// The answer to a newcomer.
 #[derive(Serialize, Deserialize)]
 pub enum BootstrapReply {
-    /// The newcomer is admitted.
     Admitted(Box<JoinGrant>),
     /// The token is not known.
     Wrong,
-    /// The token was used.
     Used,
-    /// The token is too old.
     Expired,
-    /// The requested number is taken.
     NodeTaken(NodeNumber),
     /// The token is for the node with this number.
     OtherNode(NodeNumber),
-    /// The cluster has no quorum at present.
     NoQuorum,
-    /// Another reason.
     Refused(String),
 }
 
@@ -54,17 +46,14 @@ pub enum BootstrapReply {
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Welcome")]
 pub struct JoinGrant {
-    /// Its number.
     pub node: NodeNumber,
     /// The cluster's name.
     pub name: String,
-    /// Its certificate.
     pub certificate: Vec<u8>,
     /// Certificate of the founding CA.
     pub authority: Vec<u8>,
     /// Its key, from which the cluster's other keys derive.
     pub authority_key: Vec<u8>,
-    /// The members.
     pub members: Vec<(NodeNumber, String)>,
     /// The time by the member that answers, ms since 1970; 0 from a program that does not tell.
     #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
@@ -74,10 +63,8 @@ pub struct JoinGrant {
     pub rotated: Option<CaSet>,
 }
 
-/// A node that has joined.
 #[derive(Debug)]
 pub struct JoinedNode {
-    /// Its identity, as written.
     pub identity: Identity,
     /// How far this machine's clock is ahead of the cluster's, in ms; negative if it is behind.
     pub clock_offset_ms: i64,

@@ -17,7 +17,6 @@ impl From<Identity> for Keyring {
 }
 
 impl Keyring {
-    /// The current identity.
     pub fn identity(&self) -> Arc<Identity> {
         Arc::clone(&self.0.borrow().1)
     }

@@ -51,16 +51,12 @@ impl fmt::Debug for ClusterId {
     }
 }
 
-/// The identity of a node.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Identity {
-    /// Its cluster.
     pub cluster: ClusterId,
     /// The cluster's name, for people.
     pub name: String,
-    /// Its number.
     pub node: NodeNumber,
-    /// True on the node that founded the cluster.
     pub founder: bool,
     /// Members known when the identity was written, to find the cluster at first start.
     pub seeds: Vec<(NodeNumber, String)>,

@@ -18,7 +18,6 @@ const PREFIX: &str = "swj1.";
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Token")]
 pub struct JoinToken {
-    /// The cluster.
     #[serde(rename = "c")]
     pub cluster: ClusterId,
     /// Hash of the authority's certificate. A host that cannot show this certificate is not the

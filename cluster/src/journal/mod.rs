@@ -29,7 +29,6 @@ const WIPED: &[u8] = b"journal-wiped";
 /// A log entry. The leader tells apart entries that have the same index before and after `recover`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
-    /// Its index.
     pub index: u64,
     leader: (u64, NodeNumber),
 }
@@ -57,7 +56,6 @@ impl Cluster {
         self.core.outputs.journal_head.subscribe()
     }
 
-    /// The node's data directory.
     pub fn data_dir(&self) -> &Path {
         &self.core.data_dir
     }

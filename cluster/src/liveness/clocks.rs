@@ -9,7 +9,6 @@ use openraft::{Instant as _, TokioInstant};
 use super::BootTime;
 use crate::limits;
 
-/// The same moment on both clocks.
 #[derive(Clone, Copy)]
 struct Moment {
     runs: BootTime,

@@ -47,17 +47,13 @@ const PROOF: usize = 32;
 /// How many times in a row a node that refuses us is dialled again without a longer pause.
 const REFUSALS_AT_ONCE: u32 = 20;
 
-/// Pause between two attempts of one probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(1);
 
 /// Identifies the sender: magic number, cluster, node, incarnation; big endian.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Greeting {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The node.
     pub node: NodeNumber,
-    /// Its incarnation.
     pub incarnation: IncarnationNumber,
 }
 
@@ -97,7 +93,6 @@ enum Side {
 /// Identity and key with which this node greets as a member of the cluster.
 #[derive(Clone)]
 pub struct WatchIdentity {
-    /// This node's greeting.
     pub ours: Greeting,
     /// A key that only members know.
     pub key: [u8; 32],
@@ -305,10 +300,8 @@ async fn greet(address: SocketAddr, member: &WatchIdentity) -> io::Result<Greete
     Ok(member.greeted(stream, Side::Watcher, &word, theirs?))
 }
 
-/// Everything a watcher needs.
 #[derive(Clone)]
 pub struct Watcher {
-    /// Our own greeting and key.
     pub member: WatchIdentity,
     /// Knows the addresses of peers.
     pub transport: Arc<Transport>,
@@ -320,15 +313,12 @@ pub struct Watcher {
     pub silent: tokio::sync::mpsc::Sender<NodeNumber>,
 }
 
-/// Result of dialling a node.
 enum Found {
-    /// The node answered.
     Node(SocketAddr, Greeted),
     /// A node with another number answered, or one that refuses us.
     Stranger,
     /// Nothing listens at this address.
     Refused(SocketAddr),
-    /// No answer.
     Nobody,
 }
 
@@ -347,12 +337,10 @@ enum Probe {
     Same(Greeted),
     /// Nothing listens there, or another incarnation answers.
     Gone,
-    /// Not clear.
     Unclear,
 }
 
 impl Watcher {
-    /// Watches `node` until `stop`.
     pub async fn watch(self, node: NodeNumber, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => {}

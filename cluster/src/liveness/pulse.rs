@@ -33,9 +33,7 @@ const FRAME: usize = BODY + blake3::OUT_LEN;
 /// In the last number, beside the count of reports.
 const URGENT: u64 = 1 << 32;
 
-/// The two ends of one connection.
 pub struct HeartbeatEndpoints {
-    /// The greeting of the other end.
     pub peer: Greeting,
     /// Proves the pulses that this end sends; good for this connection only.
     pub our_key: [u8; 32],

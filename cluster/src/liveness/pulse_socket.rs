@@ -44,7 +44,6 @@ impl HeartbeatSocket {
         }
     }
 
-    /// Takes [`HeartbeatSocket::enable_wakeup`] back.
     pub fn disable_wakeup(&mut self) {
         self.alarm = None;
     }

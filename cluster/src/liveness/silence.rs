@@ -25,20 +25,17 @@ use crate::transport::wire::StreamKind;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SilenceQuestion")]
 pub struct SilenceQuery {
-    /// The node.
     pub node: NodeNumber,
     /// The voters that are asked.
     pub voters: VotersHash,
 }
 
 impl Core {
-    /// Answers a [`SilenceQuery`].
     pub fn handle_silence_query(&self, question: &SilenceQuery) -> bool {
         let SilenceQuery { node, voters } = *question;
         self.pulses.report_if_silent(node, voters, BootTime::now())
     }
 
-    /// The voters, as far as this node knows.
     fn voter_set(&self) -> BTreeSet<NodeNumber> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

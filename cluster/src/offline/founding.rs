@@ -33,7 +33,6 @@ const FLUSH_BYTES: usize = 256 << 20;
 /// The first commands are spread over entries, each of which can mint only 65,536 ids.
 const COMMANDS_PER_ENTRY: usize = 16;
 
-/// Everything needed to found a cluster from a copy.
 pub struct BootstrapSource<'a> {
     /// The new identity. It is written last, because a folder without one cannot be started.
     pub identity: &'a Identity,
@@ -135,7 +134,6 @@ pub fn bootstrap_from(
 /// The result of [`recover`] for a survivor whose cluster lost its majority.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// This node.
     pub node: NodeNumber,
     /// The other members, which are given up.
     pub lost: Vec<NodeNumber>,

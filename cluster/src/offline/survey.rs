@@ -24,19 +24,15 @@ use crate::store::{Family, Store, StoredRows, decode, verify_checksum};
 /// Findings that are listed; further ones are only counted.
 const FINDINGS_MAX: usize = 100;
 
-/// A fault in the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Its place: a table and key, or a part of the log.
     pub place: String,
-    /// The fault.
     pub what: String,
 }
 
-/// Size of one table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableSize {
-    /// Rows.
     pub rows: u64,
     /// Bytes of their keys, without group and table.
     pub key_bytes: u64,
@@ -59,9 +55,7 @@ impl TableSize {
 /// Content of a data directory.
 #[derive(Clone, Debug)]
 pub struct StoreInspection {
-    /// The cluster.
     pub cluster: ClusterId,
-    /// The node.
     pub node: NodeNumber,
     /// Its last incarnation.
     pub incarnation: IncarnationNumber,
@@ -92,7 +86,6 @@ pub struct StoreInspection {
 }
 
 impl StoreInspection {
-    /// Notes a fault.
     pub fn add_finding(&mut self, place: impl Into<String>, what: impl Into<String>) {
         self.wrong += 1;
         if self.findings.len() < FINDINGS_MAX {

@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use super::{Types, weight};
 use crate::limits;
 
-/// A request to a follower.
 pub type Request = AppendEntriesRequest<Types>;
 
 /// Up to which entry each node is known to have the log on disk. Cheap to clone.
@@ -36,7 +35,6 @@ struct Known {
 }
 
 impl MatchIndexes {
-    /// These are the voters from now on.
     pub fn set_voters(&self, voters: Vec<BTreeSet<NodeNumber>>) {
         let reached = BTreeMap::new();
         *self.0.lock() = Known { voters, reached };
@@ -61,7 +59,6 @@ impl MatchIndexes {
 pub struct SpareFlag(Arc<AtomicBool>);
 
 impl SpareFlag {
-    /// True while the follower is spare.
     pub fn is_set(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
@@ -114,7 +111,6 @@ impl Backlog {
         self.uncommitted_since = (!is_committed).then(|| self.uncommitted_since.unwrap_or(now));
     }
 
-    /// When it has to be sent at the latest.
     pub fn deadline(&self) -> Instant {
         if self.bytes >= limits::BACKLOG_BYTES_MAX {
             return self.since;

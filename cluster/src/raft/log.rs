@@ -25,7 +25,6 @@ use crate::limits;
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, decode, encode, verify_checksum};
 
-/// Key part of the vote.
 pub const VOTE: u8 = b'v';
 /// Key part of the position up to which the log was purged.
 pub const PURGED: u8 = b'p';
@@ -46,7 +45,6 @@ struct Shared {
     state: Mutex<State>,
 }
 
-/// State kept in memory.
 struct State {
     vote: Option<Vote>,
     committed: Option<LogId>,
@@ -122,7 +120,6 @@ enum Operation {
 }
 
 impl Operation {
-    /// Bytes of the entries that it appends.
     fn entry_bytes(&self) -> usize {
         match self {
             Self::Append { entries, .. } => entries.iter().map(|(_, bytes)| bytes.len()).sum(),
@@ -202,7 +199,6 @@ impl LogStore {
         entries.inspect_err(|error| self.shared.store.error_latch().raise(error))
     }
 
-    /// A counter of the appended bytes.
     pub fn bytes_written(&self) -> u64 {
         self.shared.state.lock().size.written
     }

@@ -34,16 +34,13 @@ use crate::limits;
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Overlay, Store, StoredRows, decode, encode};
 
-/// Key of the applied position in the cluster's own table.
 pub const APPLIED: &[u8] = b"applied";
 
 /// The position up to which the rows are up to date.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Applied")]
 pub struct AppliedPosition {
-    /// Last applied entry.
     pub log_id: Option<LogId>,
-    /// Last applied membership.
     pub membership: StoredMembership,
 }
 
@@ -72,11 +69,8 @@ pub struct InstallMarker {
 /// Counters the apply thread keeps for the daemon.
 #[derive(Debug, Default)]
 pub struct ApplyStats {
-    /// Entries applied.
     pub entries: AtomicU64,
-    /// Proposals applied.
     pub proposals: AtomicU64,
-    /// Snapshots installed.
     pub installed: AtomicU64,
     /// Snapshots whose installation has begun.
     pub begun: AtomicU64,
@@ -85,7 +79,6 @@ pub struct ApplyStats {
 /// Information from the apply thread for the rest of the node.
 #[derive(Clone, SmartDefault)]
 pub struct ApplyOutputs {
-    /// Last applied index.
     #[default(Arc::new(watch::Sender::new(0)))]
     pub applied: Arc<watch::Sender<u64>>,
     /// See [`crate::Cluster::journal_head`].
@@ -94,7 +87,6 @@ pub struct ApplyOutputs {
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
     /// Cluster time, which never falls behind the applied entries.
     pub clock: Arc<ClusterClock>,
-    /// Counters.
     pub figures: Arc<ApplyStats>,
     /// The unsupported feature level at which applying ended.
     pub beyond: Arc<OnceLock<u32>>,

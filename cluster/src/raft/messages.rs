@@ -37,7 +37,6 @@ impl VoteRequest {
     }
 }
 
-/// A follower's response to `AppendEntries`.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum AppendEntriesResponse {
     Success,

@@ -31,19 +31,15 @@ openraft::declare_raft_types!(
         Node = Peer,
 );
 
-/// The Raft core of this node.
 pub type Raft = openraft::Raft<Types, machine::Applier>;
 /// Term and node of a leader.
 pub type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, NodeNumber>;
 /// Position in the log.
 pub type LogId = openraft::LogId<LeaderId>;
-/// A vote.
 pub type Vote = openraft::Vote<LeaderId>;
-/// A log entry.
 pub type Entry = openraft::type_config::alias::EntryOf<Types>;
 /// Members and the position they were set at.
 pub type StoredMembership = openraft::type_config::alias::StoredMembershipOf<Types>;
-/// The description of a snapshot.
 pub type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 /// A snapshot with its rows.
 pub type Snapshot = openraft::type_config::alias::SnapshotOf<Types, snapshot::SnapshotRows>;
@@ -69,21 +65,18 @@ impl fmt::Display for EntryData {
     }
 }
 
-/// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Payload {
     /// Commands of the machine.
     Batch {
         /// The leader's log clock, in ms.
         stamp_ms: u64,
-        /// The commands.
         proposals: Vec<Proposal>,
     },
     /// A command of the cluster itself.
     Own {
         /// Cluster time, in ms since 1970 UTC.
         stamp_ms: u64,
-        /// The command.
         command: InternalCommand,
     },
 }
@@ -94,7 +87,6 @@ pub enum Payload {
 pub enum InternalCommand {
     /// Registers a join token.
     Invite {
-        /// Hash of the token's secret.
         secret_hash: [u8; 32],
         /// The node number it is for; the next free one when absent.
         node: Option<NodeNumber>,
@@ -103,7 +95,6 @@ pub enum InternalCommand {
     },
     /// Uses a join token.
     Admit {
-        /// Hash of the token's secret.
         secret_hash: [u8; 32],
         /// Hash of the newcomer's key, so that a repeated request gets the same answer.
         key_hash: [u8; 32],
@@ -111,10 +102,7 @@ pub enum InternalCommand {
         node: Option<NodeNumber>,
     },
     /// Notes that a node was removed and may not return with its old certificate.
-    Remove {
-        /// The node.
-        node: NodeNumber,
-    },
+    Remove { node: NodeNumber },
 }
 
 impl fmt::Debug for InternalCommand {
@@ -131,21 +119,16 @@ impl fmt::Debug for InternalCommand {
     }
 }
 
-/// Answer to an [`InternalCommand`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnReply")]
 pub enum InternalReply {
-    /// Done.
     Done,
     /// The newcomer is admitted under this number.
     Admitted(NodeNumber),
     /// The token is not known.
     Wrong,
-    /// The token was used.
     Used,
-    /// The token is too old.
     Expired,
-    /// The requested node number is taken.
     NodeTaken(NodeNumber),
     /// The token is for the node with this number.
     OtherNode(NodeNumber),
@@ -162,7 +145,6 @@ pub struct Replies {
     pub own: Option<InternalReply>,
 }
 
-/// Bytes of the commands in an entry.
 fn weight(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(EntryData(payload)) => match &**payload {

@@ -37,9 +37,7 @@ use crate::transport::wire::{self, StreamKind};
 /// Makes clients for the library.
 #[derive(Clone)]
 pub struct Network {
-    /// This node.
     pub node: NodeNumber,
-    /// Our transport.
     pub transport: Arc<Transport>,
     /// Tells how far the log is committed.
     pub log: LogStore,
@@ -49,7 +47,6 @@ pub struct Network {
     pub is_own_affair: fn(&[u8]) -> bool,
 }
 
-/// A client of one peer.
 pub struct PeerClient {
     node: NodeNumber,
     target: NodeNumber,
@@ -68,7 +65,6 @@ type Appended<'a> = BoxStream<'a, Result<AppendResult<Types>, RPCError<Types>>>;
 pub struct SnapshotHeader {
     /// Vote of the leader that sends it.
     pub vote: Vote,
-    /// The description of the snapshot.
     pub meta: SnapshotMeta,
 }
 

@@ -33,7 +33,6 @@ impl LogSize {
         }
     }
 
-    /// An entry was written.
     pub fn add(&mut self, index: u64, bytes: usize) {
         self.written += u64::try_from(bytes).unwrap_or(u64::MAX);
         let noted = self.marks.back().map_or(self.deleted, |mark| mark.1);

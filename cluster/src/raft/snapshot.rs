@@ -26,7 +26,6 @@ use crate::store::{Family, Store, decode, encode, verify_checksum};
 /// Some rows of one family: raw keys, and values without checksums.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chunk {
-    /// The family.
     pub family: Family,
     /// Its rows, in key order.
     pub rows: Vec<(Vec<u8>, Vec<u8>)>,
@@ -211,7 +210,6 @@ impl SnapshotWriter {
         Ok(Self::from_file(path, file))
     }
 
-    /// Writes into `file`, which has the path `path` and is empty.
     pub fn from_file(path: PathBuf, file: File) -> Self {
         Self {
             path,

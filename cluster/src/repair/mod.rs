@@ -34,7 +34,6 @@ use strowger_supervisor::task;
 
 const RETRY: Duration = Duration::from_millis(100);
 
-/// A repair failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RepairError {
@@ -47,15 +46,12 @@ pub enum RepairError {
     /// The transfer stopped.
     #[error("SW0464: the repair was interrupted: {0}")]
     Interrupted(String),
-    /// The new store cannot be written.
     #[error("SW0464: cannot write the new store: {0}")]
     Store(#[from] StoreError),
 }
 
-/// The progress of a repair.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
-    /// The node that supplies the data.
     pub source: NodeNumber,
     /// The log index of its snapshot.
     pub index: u64,

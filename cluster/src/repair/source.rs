@@ -19,7 +19,6 @@ use crate::{amnesia, limits};
 
 const EXPIRED: &str = "the snapshot has expired";
 
-/// A request of the node under repair.
 #[derive(Serialize, Deserialize)]
 pub enum RepairRequest {
     /// Answered with [`RepairPeer`].

@@ -11,7 +11,6 @@ const SUM: usize = 8;
 pub struct Checksummer(Vec<u8>);
 
 impl Checksummer {
-    /// The value with its checksum appended.
     pub fn append_checksum(&mut self, family: Family, key: &[u8], value: &[u8]) -> &[u8] {
         // A hash of one piece is quicker than one that is given its parts.
         let length = (key.len() as u64).to_be_bytes();

@@ -66,7 +66,6 @@ impl ErrorLatch {
         }
     }
 
-    /// The fault, if any.
     pub fn fence_reason(&self) -> Option<FenceReason> {
         self.first.borrow().clone()
     }
@@ -79,7 +78,6 @@ impl ErrorLatch {
         }
     }
 
-    /// Watches for a fault.
     pub fn watch(&self) -> watch::Receiver<Option<FenceReason>> {
         self.first.subscribe()
     }

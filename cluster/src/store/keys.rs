@@ -53,7 +53,6 @@ pub fn peer_position(node: u64) -> Vec<u8> {
 /// The cluster's own table in `state`.
 pub const OWN_TABLE: u8 = 0;
 
-/// Key of a log entry.
 pub fn log(group: GroupId, index: u64) -> [u8; 13] {
     let mut key = [0; 13];
     key[..4].copy_from_slice(&group.0.to_be_bytes());
@@ -70,7 +69,6 @@ pub fn log_meta(group: GroupId, which: u8) -> [u8; 5] {
     key
 }
 
-/// Key of a row of the machine.
 pub fn row(group: GroupId, table: Table, key: &[u8]) -> Vec<u8> {
     in_table(group, table as u8, key)
 }
@@ -109,7 +107,6 @@ fn write_in_table(group: GroupId, table: u8, key: &[u8], full: &mut Vec<u8>) {
     full.extend_from_slice(key);
 }
 
-/// The family a table lives in.
 pub fn family_of(table: Table) -> Family {
     match table {
         Table::CdrByCall

@@ -52,7 +52,6 @@ pub enum Family {
 }
 
 impl Family {
-    /// All of them.
     pub const ALL: [Self; 5] = [
         Self::Raft,
         Self::State,
@@ -192,7 +191,6 @@ impl Store {
         &self.db
     }
 
-    /// The handle of a family.
     pub(crate) fn family(&self, family: Family) -> &ColumnFamily {
         self.db
             .cf_handle(family.name())
@@ -361,7 +359,6 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
     })
 }
 
-/// Decodes one of our own values.
 pub(crate) fn decode<T: serde::de::DeserializeOwned>(
     what: &'static str,
     value: &[u8],

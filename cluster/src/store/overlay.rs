@@ -41,7 +41,6 @@ pub struct Overlay {
 }
 
 impl Overlay {
-    /// An overlay without writes.
     pub fn new(stored: StoredRows) -> Self {
         Self {
             stored,
@@ -61,7 +60,6 @@ impl Overlay {
         bytes.map(|bytes| bytes + ROW_FRAME_BYTES).sum()
     }
 
-    /// The tables that the writes concern.
     pub(crate) fn tables(&self) -> &[Table] {
         &self.tables
     }

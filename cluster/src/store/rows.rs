@@ -20,7 +20,6 @@ pub struct StoredRows {
 }
 
 impl StoredRows {
-    /// Rows of `group` in `store`.
     pub fn new(store: Arc<Store>, group: GroupId) -> Self {
         Self { store, group }
     }

@@ -16,7 +16,6 @@ const INCOMPATIBLE: &str = "incompatible build";
 /// One side of the handshake.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BuildAnnouncement {
-    /// The sender's program.
     pub build: Build,
     /// The sender is part of a working majority, so in a conflict the receiver has to yield.
     pub has_lease: bool,

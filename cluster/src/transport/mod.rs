@@ -41,12 +41,10 @@ use handshake::BuildAnnouncement;
 use strowger_supervisor::task;
 use wire::{StreamKind, WireError};
 
-/// A boxed future of this crate's servers.
 pub type ServeFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Answers the requests of peers.
 pub trait Serve: Send + Sync + 'static {
-    /// Answers one request.
     fn serve(
         self: Arc<Self>,
         from: NodeNumber,
@@ -54,7 +52,6 @@ pub trait Serve: Send + Sync + 'static {
         body: Vec<u8>,
     ) -> ServeFuture<'static, Result<Vec<u8>, String>>;
 
-    /// Receives a snapshot from `stream`.
     fn snapshot(
         self: Arc<Self>,
         from: NodeNumber,
@@ -73,7 +70,6 @@ pub trait Serve: Send + Sync + 'static {
     /// Called when a member has told this node that it was removed.
     fn on_removed(self: Arc<Self>);
 
-    /// True when `node` was removed from the cluster.
     fn is_removed(&self, node: NodeNumber) -> bool;
 }
 
@@ -125,7 +121,6 @@ const CROWDED: &[u8] = b"others are joining; try again";
 /// Close reason for a node that was removed.
 const REMOVED: &[u8] = b"removed";
 
-/// A dial that failed.
 struct Failed {
     at: Instant,
     why: String,
@@ -264,7 +259,6 @@ impl Transport {
         }
     }
 
-    /// The address at which `node` is dialled.
     pub fn address(&self, node: NodeNumber) -> Option<String> {
         self.peers.lock().get(&node)?.state.lock().address.clone()
     }

@@ -74,7 +74,6 @@ impl Transport {
     }
 }
 
-/// The peer's leaf certificate.
 pub(super) fn peer_certificate(connection: &Connection) -> Option<CertificateDer<'static>> {
     let chain = connection
         .peer_identity()?

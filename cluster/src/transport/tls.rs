@@ -152,7 +152,6 @@ fn finish_client(
     Ok(config)
 }
 
-/// True if both ends of `connection` chose `protocol`.
 pub fn has_alpn(connection: &quinn::Connection, protocol: &[u8]) -> bool {
     let data = connection.handshake_data();
     data.and_then(|data| data.downcast::<quinn::crypto::rustls::HandshakeData>().ok())

@@ -11,21 +11,17 @@ use crate::limits;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum StreamKind {
-    /// Asks for a vote in an election.
     Vote = 1,
     /// Asks whether the peer would vote.
     PreVote = 2,
     /// Log entries and heartbeats.
     Append = 3,
-    /// Asks the peer to take over leadership.
     Transfer = 4,
-    /// A snapshot, sent as a stream.
     Snapshot = 5,
     /// Proposals for the leader.
     Propose = 6,
     /// A command of the cluster itself, for the leader.
     Own = 7,
-    /// Asks for a lease.
     Lease = 8,
     /// Announces that a node has started, with its address.
     Hello = 9,
@@ -74,7 +70,6 @@ impl StreamKind {
         Self::Ca,
     ];
 
-    /// The kind with this number.
     pub fn from_byte(byte: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| *kind as u8 == byte)
     }
@@ -112,13 +107,11 @@ pub enum WireError {
     /// The stream or connection ended.
     #[error("{0}")]
     Stream(String),
-    /// The peer answered with a refusal.
     #[error("{0}")]
     Refused(String),
 }
 
 impl WireError {
-    /// Wraps any error of the transport.
     pub fn stream(error: impl std::fmt::Display) -> Self {
         Self::Stream(error.to_string())
     }
@@ -148,7 +141,6 @@ pub async fn send_request(
     stream.finish().map_err(WireError::stream)
 }
 
-/// Reads a whole answer.
 pub async fn read_response(stream: &mut RecvStream) -> Result<Vec<u8>, WireError> {
     let mut frame = stream
         .read_to_end(limits::RPC_BYTES_MAX)
@@ -179,7 +171,6 @@ pub async fn send_response(stream: &mut SendStream, answer: Result<Vec<u8>, Stri
     }
 }
 
-/// Reads the kind of a request.
 pub async fn read_kind(stream: &mut RecvStream) -> Option<StreamKind> {
     let mut byte = [0];
     stream.read_exact(&mut byte).await.ok()?;
@@ -217,7 +208,6 @@ pub async fn read_frame(stream: &mut RecvStream, max: usize) -> Result<Vec<u8>, 
     Ok(body)
 }
 
-/// Close code: the peer is refused.
 pub const CLOSE_REFUSED: VarInt = VarInt::from_u32(1);
 /// Close code: this node is ending, or the peer's process has ended.
 pub const CLOSE_GONE: VarInt = VarInt::from_u32(2);

@@ -22,7 +22,6 @@ use strowger_platform::runtime::Output;
 const REJOIN: &str = "keep a copy of the data directory for analysis, remove the node from the cluster, delete its \
  data directory and node file, and rejoin: it resyncs from its peers";
 
-/// The sound files found.
 #[derive(Debug, Default)]
 struct BlobsFound {
     files: u64,

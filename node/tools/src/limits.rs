@@ -4,7 +4,6 @@ use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Longest wait for a node of the demonstration to serve.
 pub const DEMO_START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Longest wait for the demonstration's nodes to end before they are killed.

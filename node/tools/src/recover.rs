@@ -77,7 +77,6 @@ fn list(nodes: &[u64]) -> String {
     names.collect::<Vec<_>>().join(",")
 }
 
-/// The consequences that an operator must know first.
 fn consequences(recovery: &Recovery) -> String {
     let (node, lost) = (NodeId(recovery.node), list(&recovery.lost));
     format!(

@@ -121,7 +121,6 @@ impl Engine {
         true
     }
 
-    /// Forgets a customer who is deleted.
     pub(crate) fn remove_abandoned(&mut self, tenant: &TenantId, customer: &CustomerId) {
         let own = self.state.unreached.values();
         let own =
@@ -183,7 +182,6 @@ impl Engine {
     }
 }
 
-/// The numbers under which a caller is known.
 fn numbers_of(from: &Caller) -> Vec<String> {
     let complete = from.e164.map(|number| number.to_string());
     [from.number.clone()].into_iter().chain(complete).collect()

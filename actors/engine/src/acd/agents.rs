@@ -232,7 +232,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Gives a waiting caller another priority.
     pub(crate) fn prioritize(
         &mut self,
         tenant: &TenantId,
@@ -294,7 +293,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Refuses an action on a call that does not wait in a queue.
     pub(crate) fn check_waits(&self, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let row = self.state.calls.of_tenant(tenant, call)?;
         if row.visit.is_none() || !row.is_waiting() {

@@ -58,7 +58,6 @@ impl Engine {
         }
     }
 
-    /// Brings the pools up to date with the rows that have changed.
     fn place_changed(&mut self) {
         // Agents first: an agent who has left work frees the callers kept for this agent for
         // others.
@@ -291,7 +290,6 @@ mod tests {
 
     const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(127, 0, 1, 1));
 
-    /// A disk that keeps nothing.
     struct Forgetful;
 
     impl RowsRead for Forgetful {

@@ -60,14 +60,12 @@ impl Engine {
         Some((row.order, row.since, row.priority))
     }
 
-    /// Brings the index up to date with a callback that has changed.
     pub(crate) fn index_callback(&mut self, id: CallId) {
         if let Some(row) = self.state.callbacks.get(&id) {
             self.state.callback_index.upsert(row);
         }
     }
 
-    /// Removes a callback.
     pub(crate) fn drop_callback(&mut self, id: CallId) -> Option<CallbackRow> {
         let row = self.state.callbacks.remove(&id)?;
         self.state.callback_index.remove(&row);

@@ -14,7 +14,6 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    /// An operator takes a callback back.
     pub(crate) fn cancel_callback_by_command(
         &mut self,
         tenant: &TenantId,
@@ -48,7 +47,6 @@ impl Engine {
         self.end_attempt(&row);
     }
 
-    /// True while a call waits in this queue.
     pub(crate) fn is_waiting_in(&self, call: CallId, queue: &QueueName) -> bool {
         let row = self.state.calls.get(&call).filter(|row| row.is_waiting());
         let visit = row.and_then(|row| row.visit.as_ref());
@@ -70,7 +68,6 @@ impl Engine {
         self.end_attempt(&row);
     }
 
-    /// Ends the attempt that was under way for a callback.
     fn end_attempt(&mut self, row: &CallbackRow) {
         if let Some(call) = row.state.call() {
             self.release_reserved_agent(row, call);

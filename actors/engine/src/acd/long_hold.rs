@@ -19,7 +19,6 @@ impl Engine {
         (return_ms > 0).then(|| since.plus(return_ms))
     }
 
-    /// A party has begun or ended a hold.
     pub(crate) fn arm_hold_timeout(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         if let Some(until) = call.and_then(|call| self.hold_deadline(call)) {

@@ -105,7 +105,6 @@ impl Engine {
         }
     }
 
-    /// Rings the phones of a supervisor who is to listen to a call.
     fn ring_listener(&mut self, id: CallId, listener: CallMonitor, targets: Vec<LegTarget>) {
         let (at, mode) = (listener.at.clone(), listener.mode);
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -265,7 +264,6 @@ impl Engine {
         }
     }
 
-    /// Says in an event who listens to whom, and how.
     fn tell_listening(&mut self, id: CallId, at: &Extension, mode: MonitorMode) {
         let agent = self
             .state
@@ -373,7 +371,6 @@ impl Engine {
         }
     }
 
-    /// The phone of a supervisor has answered.
     pub(crate) fn monitor_answered(&mut self, id: CallId, leg: &LegRow) {
         let LegRole::Supervisor(at) = &leg.role else {
             return;

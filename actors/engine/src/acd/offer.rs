@@ -129,7 +129,6 @@ impl Engine {
                 .is_some_and(|agent| agent.unreachable_until.is_some())
     }
 
-    /// Notes and counts that a call rings at an agent, by this leg first.
     pub(crate) fn record_offer(
         &mut self,
         call: CallId,
@@ -360,7 +359,6 @@ impl Engine {
         }
     }
 
-    /// True while a phone of the agent rings for `call`, or is about to.
     pub(crate) fn is_ringing_agent(call: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
         let mut legs = call.legs.iter().filter(|leg| leg.is_live());
@@ -382,7 +380,6 @@ impl Engine {
         }
     }
 
-    /// Offers that have rung long enough are missed.
     pub(crate) fn offers_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id).cloned() else {

@@ -10,7 +10,6 @@ impl Engine {
         self.queue_spec(queue)?.agent_announcement
     }
 
-    /// Queue and place of a waiting call.
     pub(crate) fn queue_and_position(&self, id: CallId) -> Option<(TenantKey<QueueName>, u64)> {
         let call = self.state.calls.get(&id)?;
         let place = self.queue_position(call)?;
@@ -18,7 +17,6 @@ impl Engine {
         Some(((call.tenant.clone(), queue), place))
     }
 
-    /// Takes back the offers of a caller who leaves the queue.
     pub(crate) fn cancel_offers(&mut self, id: CallId) {
         let visit = self.state.calls.visit(id);
         let offers = visit.into_iter().flat_map(|visit| &visit.offers);

@@ -16,7 +16,6 @@ const ROTATION_MS: u64 = 600;
 /// Refunds beyond these add no delay.
 const ROTATION_STEPS: u32 = 50;
 
-/// Where an automatic call is to go.
 #[derive(Clone, Copy)]
 pub(crate) struct DialTarget<'a> {
     /// The dial string.

@@ -13,7 +13,6 @@ use strowger_state::breaker::BreakerKey;
 
 use crate::Engine;
 
-/// How a session failed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SessionFault {
     /// An error before any response, which can only be the bot's.
@@ -27,7 +26,6 @@ enum SessionFault {
 }
 
 impl Engine {
-    /// A probe has found a bot working.
     pub(crate) fn bot_recovered(&mut self, tenant: TenantId, bot: String) -> Reply {
         let key = (tenant, CallProvider::Bot(bot));
         if let Some(open) = self

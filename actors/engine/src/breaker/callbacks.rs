@@ -28,7 +28,6 @@ impl Engine {
         Some(())
     }
 
-    /// Puts the new call of an external callback under the breakers.
     pub(crate) fn admit_callback_call(&mut self, id: CallId, row: &CallbackRow) -> Option<()> {
         let site = self
             .site(&row.tenant)

@@ -16,7 +16,6 @@ impl Engine {
         Some(self.site(tenant)?.trunks.get(name)?.cps_out).filter(|cps| *cps > 0)
     }
 
-    /// True if the trunk's breaker keeps this call off it.
     pub(crate) fn is_barred_by_breaker(&self, id: CallId, trunk: &TenantKey<TrunkName>) -> bool {
         let call = self
             .state
@@ -109,7 +108,6 @@ impl Engine {
         }
     }
 
-    /// Makes a call the trunk's probe, if one is due.
     pub(super) fn claim_probe(&mut self, id: CallId, trunk: &TenantKey<TrunkName>) -> Option<()> {
         let now = self.state.meta.now;
         self.trunk_outage(trunk)

@@ -80,7 +80,6 @@ impl Engine {
         open
     }
 
-    /// The live legs of automatic calls on a trunk.
     pub(super) fn automatic_legs<'a>(
         &'a self,
         key: &'a BreakerKey,

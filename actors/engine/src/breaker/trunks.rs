@@ -31,7 +31,6 @@ struct Failure {
     retry_after_ms: u64,
 }
 
-/// What the end of an unanswered leg says.
 struct Diagnosis {
     scope: SipScope,
     status: u16,

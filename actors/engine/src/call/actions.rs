@@ -95,7 +95,6 @@ impl Engine {
         }
     }
 
-    /// Connects the far parties of two calls of one extension.
     fn connect_by_command(
         &mut self,
         tenant: &TenantId,

@@ -59,7 +59,6 @@ impl Engine {
         Some(())
     }
 
-    /// Disconnects the legs whose confirmation has timed out.
     pub(crate) fn confirmations_due(&mut self, id: CallId) {
         let is_due = |at| self.state.meta.now.since(at) >= limits::CONFIRM_ANSWER_MS;
         let legs = self.state.calls.legs(id);

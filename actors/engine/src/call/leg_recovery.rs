@@ -45,7 +45,6 @@ impl Engine {
         Some(())
     }
 
-    /// Ends the legs whose grace period is over.
     pub(super) fn leg_recoveries_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let legs = self.state.calls.legs(id);

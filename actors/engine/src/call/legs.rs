@@ -50,7 +50,6 @@ impl Engine {
         }
     }
 
-    /// Adds an outgoing leg to be rung.
     pub(crate) fn add_leg(&mut self, id: CallId, role: LegRole, target: LegTarget) -> LegId {
         let leg_id = LegId(self.mint_id());
         let leg = LegRow {
@@ -102,7 +101,6 @@ impl Engine {
         }
     }
 
-    /// True while a leg to the agent's phone is up or being made for `call`.
     pub(crate) fn has_live_agent_leg(row: &CallRow, agent: &AgentId) -> bool {
         let role = LegRole::Agent(agent.clone());
         row.legs
@@ -131,13 +129,11 @@ impl Engine {
     }
 }
 
-/// Host and port of a SIP URI as they are written.
 pub(crate) fn host_part(uri: &str) -> &str {
     let rest = uri.rsplit_once('@').map_or(uri, |(_, rest)| rest);
     rest.split([';', '?', '>']).next().unwrap_or(rest)
 }
 
-/// True for a phone that rings for somebody who is to be added.
 pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
     is_ringing_leg(leg) && !leg.is_monitor()
 }

@@ -21,7 +21,6 @@ use crate::Engine;
 use crate::call::stages::handler;
 use crate::pbx::transfer::TransferMode;
 
-/// Details of a leg that was answered.
 struct Answered {
     sip_call_id: String,
     remote: Option<String>,
@@ -41,7 +40,6 @@ impl Answered {
 }
 
 impl Engine {
-    /// Admits a new call and decides what becomes of it.
     pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
         let current = self.state.addresses.get(&arrived.address);
         let entitled = current
@@ -375,7 +373,6 @@ impl Engine {
         }
     }
 
-    /// Notes how the sound of a leg arrived, for the record.
     fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|_| quality.is_some()) {
@@ -538,13 +535,11 @@ impl Engine {
         leg.is_some_and(LegRow::is_live)
     }
 
-    /// The stage of a call that has this leg.
     fn stage_of(&self, id: CallId, leg: LegId) -> Option<Stage> {
         let call = self.state.calls.get(&id)?;
         call.leg(leg).map(|_| call.stage.clone())
     }
 
-    /// A deadline of a call has passed.
     pub(crate) fn call_due(&mut self, id: CallId) {
         self.screen_pop_due(id);
         self.transferors_due(id);

@@ -41,7 +41,6 @@ impl Engine {
         })
     }
 
-    /// True if a node other than `holder` could take the whole group of this row.
     pub(crate) fn has_group_standby(&self, row: &AddressRow, holder: NodeId) -> bool {
         row.membership.is_some()
             && !self.is_pinned(row.address)

@@ -47,7 +47,6 @@ impl Engine {
     }
 }
 
-/// True for a SIP URI that is reached over UDP without DNS.
 fn is_udp_address(uri: &str) -> bool {
     let Some(rest) = uri.strip_prefix("sip:") else {
         return false;

@@ -14,7 +14,6 @@ use strowger_state::Wake;
 
 use crate::Engine;
 
-/// One incarnation of a node.
 type Incarnation = (NodeId, u64);
 
 impl Engine {
@@ -100,7 +99,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// A node reports its networks and the room on its disk.
     pub(crate) fn host_reported(
         &mut self,
         incarnation: Incarnation,
@@ -134,7 +132,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// True while this incarnation of the node is up.
     fn lives(&self, (id, incarnation): Incarnation) -> bool {
         let node = self.state.nodes.get(&id);
         node.is_some_and(|node| node.up && node.incarnation == incarnation)

@@ -229,7 +229,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// Starts or stops draining a node.
     pub(crate) fn set_draining(&mut self, id: NodeId, on: bool) -> Result<(), Rejection> {
         let node = self.state.nodes.get_mut(&id);
         let node = node.ok_or_else(|| Rejection::NotFound(id.to_string()))?;

@@ -191,7 +191,6 @@ impl Engine {
         );
     }
 
-    /// Deletes the uploads of a duplicate message.
     pub(crate) fn discard_uploads(&mut self, rows: &mut dyn Rows, content: &MessageContent) {
         for file in content.files() {
             if let Some(stored) = read::attachment(rows, file.id)

@@ -74,7 +74,6 @@ impl Engine {
         }
     }
 
-    /// Counts a conversation that is about to close as handled, with its outcome.
     pub(crate) fn count_closing(
         &mut self,
         row: &mut ConversationRow,

@@ -361,7 +361,6 @@ impl Engine {
         );
     }
 
-    /// Writes or replaces the timeline entry of a closed conversation.
     pub(crate) fn write_timeline(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
         let customer = row
             .customer

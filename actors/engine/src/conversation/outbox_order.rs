@@ -16,7 +16,6 @@ use strowger_state::outbound::task_id;
 use crate::Engine;
 
 impl Engine {
-    /// The index keys that order a message while it is in the outbox.
     pub(crate) fn ordering_keys(&self, row: &ConversationRow, message: &Message) -> Vec<Vec<u8>> {
         let Some(due) = message.due.filter(|_| self.is_sequenced(row, message)) else {
             return Vec::new();

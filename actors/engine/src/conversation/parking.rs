@@ -19,7 +19,6 @@ use crate::Engine;
 const BOUNCE_NOTICE_MS: u64 = 5_000;
 
 impl Engine {
-    /// Makes a conversation pending, or snoozes it until a time.
     pub(crate) fn park_conversation(
         &mut self,
         row: &mut ConversationRow,

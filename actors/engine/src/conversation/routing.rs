@@ -27,7 +27,6 @@ use crate::acd::offer::OfferSubject;
 /// How often a conversation that has yielded to a waiting call is tried again.
 const YIELD_MS: u64 = 1_000;
 
-/// A conversation and the agent to offer it to.
 struct Match {
     precedence: Precedence,
     id: InteractionId,

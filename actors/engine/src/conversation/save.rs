@@ -52,7 +52,6 @@ impl Engine {
         }
     }
 
-    /// Replaces a conversation's row, or removes it.
     pub(crate) fn replace_conversation(
         &mut self,
         rows: &mut dyn Rows,
@@ -163,7 +162,6 @@ impl Engine {
         self.update_agent_lanes(&key);
     }
 
-    /// When a conversation next needs a review.
     pub(crate) fn conversation_deadline(&self, row: &ConversationRow) -> Option<TimeMs> {
         match &row.phase {
             ConversationPhase::Deferred | ConversationPhase::Closed(..) => None,
@@ -233,7 +231,6 @@ impl Engine {
         self.state.accounts.get_or_insert_with(&key, new)
     }
 
-    /// Makes an external id lead to a message.
     pub(crate) fn put_alias(&mut self, rows: &mut dyn Rows, alias: &[u8], id: MessageId) {
         let mut writer = self.writer(rows);
         writer.put(Table::ConversationIndex, alias, &id);
@@ -280,7 +277,6 @@ impl Engine {
         self.event(kind, row.id, fields.into_iter().chain(more));
     }
 
-    /// Counts for a conversation's queue, and for an agent.
     pub(crate) fn count_conversation(
         &mut self,
         row: &ConversationRow,

@@ -16,7 +16,6 @@ use crate::Engine;
 use crate::crm::customers::set_call_customer;
 
 impl Engine {
-    /// Begins a call of an agent to the customer of a case.
     pub(crate) fn call_for_case(
         &mut self,
         rows: &mut dyn Rows,

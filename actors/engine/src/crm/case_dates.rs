@@ -24,7 +24,6 @@ use super::cases::initial_owner;
 use crate::Engine;
 
 impl Engine {
-    /// Notes that the customer of a call has become known.
     pub(crate) fn link_cases_to_customer(
         &mut self,
         tenant: &TenantId,

@@ -9,7 +9,6 @@ impl Engine {
         self.queue_case_actions(case, |action| action.on == Some(trigger));
     }
 
-    /// Fires the triggers of a new or changed case.
     pub(crate) fn fire_case_changes(&mut self, before: Option<&Case>, after: &Case) {
         let (old, new) = (before.map(|case| &case.content), &after.content);
         if after.is_open()

@@ -71,7 +71,6 @@ pub(crate) struct CaseCallContext {
     pub(crate) is_proven: bool,
 }
 
-/// Refuses a date that is over already.
 fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection> {
     if date.is_some_and(|date| date <= now) {
         return Err(Rejection::Conflict(format!("{what} is over already")));
@@ -79,7 +78,6 @@ fn ahead(what: &str, date: Option<TimeMs>, now: TimeMs) -> Result<(), Rejection>
     Ok(())
 }
 
-/// Refuses a second import of the same case.
 fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
     let Some(id) = &new.external_id else {
         return Ok(());
@@ -110,7 +108,6 @@ fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
 }
 
 impl Engine {
-    /// Opens or changes a case.
     pub(crate) fn change_case(
         &mut self,
         rows: &mut dyn Rows,
@@ -476,7 +473,6 @@ impl Engine {
         Some(term?.deadline(now, open, &site.clock(now)))
     }
 
-    /// Adds a note, unless it is empty.
     fn add_note(&self, case: &mut Case, text: String) -> Result<(), Rejection> {
         if text.trim().is_empty() {
             return Ok(());
@@ -495,7 +491,6 @@ impl Engine {
         Ok(())
     }
 
-    /// The facts of a call that the tenant had.
     pub(crate) fn case_call_context(
         &self,
         rows: &dyn Rows,
@@ -630,7 +625,6 @@ impl Engine {
         }
     }
 
-    /// Writes an event about a case, with what tells for whom it is.
     pub(crate) fn case_event(
         &mut self,
         kind: &str,
@@ -778,7 +772,6 @@ fn known_customer(
     customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
 }
 
-/// The step to which a case goes on.
 fn step_to<'s>(
     spec: &'s CaseSpec,
     case: &Case,
@@ -799,7 +792,6 @@ fn step_to<'s>(
     }
 }
 
-/// Works out when the owner is reminded of the date.
 fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
     let remind = case.content.due.zip(spec.remind);
     let remind = remind.map(|(due, before)| due.before(before.as_ms()));

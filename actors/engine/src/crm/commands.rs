@@ -114,7 +114,6 @@ impl Engine {
         }
     }
 
-    /// Carries out a change of tasks, campaigns or opt-outs.
     fn change_tasks(
         &mut self,
         rows: &mut dyn Rows,

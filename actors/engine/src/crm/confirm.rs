@@ -42,7 +42,6 @@ impl Engine {
         updated_confirmations(known, profile, (fields, by.as_ref()))
     }
 
-    /// Somebody has confirmed the value of a key field with the customer.
     pub(crate) fn confirm_field(
         &mut self,
         rows: &mut dyn Rows,

@@ -91,7 +91,6 @@ impl Engine {
         }
     }
 
-    /// The time is over for which a call was held back.
     pub(crate) fn screen_pop_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let card = self

@@ -26,7 +26,6 @@ impl Engine {
         }
     }
 
-    /// Puts a call on the timeline of its customer.
     fn record_contact(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
         let id = InteractionId(self.mint_id());
         let Some(mut contact) = Interaction::from_cdr(id, cdr) else {

@@ -27,7 +27,6 @@ use strowger_model::site::Site;
 use crate::Engine;
 use crate::crm::segmentation::{SegmentationInputs, Segmenter};
 
-/// The customer a call is with.
 pub(crate) struct CustomerMatch {
     customer: Customer,
     /// Others who have the same number.
@@ -36,7 +35,6 @@ pub(crate) struct CustomerMatch {
     priority: i64,
 }
 
-/// The effect of writing a customer's profile, or a record.
 pub(crate) enum UpsertResult {
     Created,
     Updated,
@@ -94,7 +92,6 @@ impl Engine {
         of_number.or_else(|| caller?.client.as_ref())
     }
 
-    /// Notes the customer on a new call, and reports it in an event.
     pub(crate) fn attach_matched_customer(
         &mut self,
         call: &mut CallRow,
@@ -743,7 +740,6 @@ impl Engine {
     }
 }
 
-/// Checks the counts of a batch, and the rows that it brings.
 fn is_valid(batch: &ImportBatch) -> bool {
     let size = batch.rows.len() + batch.records.len() + batch.contacts.len() + batch.rejects.len();
     let count = u64::try_from(size).unwrap_or(u64::MAX);
@@ -764,7 +760,6 @@ fn is_valid(batch: &ImportBatch) -> bool {
             .all(|row| !row.id.as_str().is_empty() && row.check().is_ok())
 }
 
-/// Notes on a call which customer it is with, and what follows from that.
 pub(crate) fn set_call_customer(call: &mut CallRow, site: &Site, customer: &Customer) {
     let tier = customer.tier();
     call.customer = Some(customer.profile.id.clone());

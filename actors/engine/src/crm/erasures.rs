@@ -465,7 +465,6 @@ impl Engine {
         self.recount_lead(rows, Some(&before), Some(&after));
     }
 
-    /// True for the recording of a call with somebody who was erased.
     pub(crate) fn is_erased_recording(&self, rows: &dyn Rows, id: RecordingId) -> bool {
         let row = rows.get(Table::Recording, &id.0.to_be_bytes());
         let row = row.and_then(|row| decode_row::<RecordingRow>(&row));

@@ -227,7 +227,6 @@ impl Engine {
     }
 }
 
-/// A customer, or why there is none.
 fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
     read_customer(rows, tenant, id).ok_or_else(|| match read_merged(rows, tenant, id) {
         Some(row) => merged_rejection(&row),
@@ -235,7 +234,6 @@ fn known(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer
     })
 }
 
-/// True if the last talk or the draft of an agent names a customer.
 fn names(agent: &AgentRow, id: &CustomerId) -> bool {
     let work = &agent.workplace;
     let last = work.last.as_ref().and_then(|last| last.customer.as_ref());

@@ -63,7 +63,6 @@ impl Engine {
         self.queue_crm_write(rows, &name, &cdr);
     }
 
-    /// Appends a call to the queue of a CRM.
     pub(crate) fn queue_crm_write(&mut self, rows: &mut dyn Rows, crm: &CrmName, cdr: &CdrRow) {
         let row = WriteBack {
             call: cdr.call,

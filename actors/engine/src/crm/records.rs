@@ -24,7 +24,6 @@ use super::customers::UpsertResult;
 use crate::Engine;
 
 impl Engine {
-    /// Makes a record or replaces its content.
     pub(crate) fn put_record(
         &mut self,
         rows: &mut dyn Rows,
@@ -133,7 +132,6 @@ impl Engine {
         writer.delete(Table::Record, &key);
     }
 
-    /// Writes a record from a file.
     pub(crate) fn import_record(
         &mut self,
         rows: &mut dyn Rows,

@@ -34,7 +34,6 @@ pub(crate) struct SegmentationInputs {
     thresholds: Thresholds,
 }
 
-/// The same, ready for use.
 pub(crate) struct Segmenter<'o> {
     known: SegmentationRules<'o>,
     /// For customers who have just been made: nothing belongs to them yet.
@@ -132,7 +131,6 @@ impl Engine {
         }
     }
 
-    /// Notes whether a site sorts customers by other rules than the one before.
     pub(crate) fn reconcile_segment_rules(&mut self, before: Option<&Site>, site: &Site) {
         let now = self.state.meta.now;
         let rules = |site: &Site| SegmentationRound::for_site(site, now, None).rules;
@@ -391,7 +389,6 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Refuses the answer to an offer that nobody can have made in this call.
     pub(crate) fn check_call_has_offer(
         &self,
         rows: &dyn Rows,

@@ -27,7 +27,6 @@ use strowger_model::ports::{Rows, Table};
 use crate::Engine;
 use crate::crm::segmentation::{SegmentationInputs, Segmenter};
 
-/// What the entries of one batch share.
 struct UndoBatch<'b> {
     tenant: &'b TenantId,
     sorting: Option<Segmenter<'b>>,

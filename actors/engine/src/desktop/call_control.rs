@@ -20,7 +20,6 @@ use strowger_model::pbx::calls::is_ringing_leg;
 use crate::Engine;
 
 impl Engine {
-    /// A live call of a tenant, and the agent for whom somebody acts in it.
     pub(crate) fn call_and_agent(
         &self,
         tenant: &TenantId,

@@ -14,7 +14,6 @@ use strowger_state::tables::acd::FAQ;
 use crate::Engine;
 
 impl Engine {
-    /// An agent has opened the answer to a usual question.
     pub(crate) fn faq_opened(
         &mut self,
         rows: &mut dyn Rows,

@@ -405,7 +405,6 @@ impl Engine {
         self.check_outcome_exists(tenant, client.as_ref(), name)
     }
 
-    /// Notes the outcome of a talk, and a note with it.
     pub(crate) fn choose_outcome(
         &mut self,
         tenant: &TenantId,
@@ -535,7 +534,6 @@ impl Engine {
         Some((client, outcome))
     }
 
-    /// A note of the present writer about the talk of an agent, or about the whole call.
     fn note_of_writer(&self, agent: Option<AgentId>, text: String) -> SummaryEntry {
         SummaryEntry::Note(TalkNote {
             by: self.writer_name(agent.as_ref()),
@@ -570,7 +568,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes how the customer has answered the offer on the card.
     pub(crate) fn record_offer_result(
         &mut self,
         tenant: &TenantId,
@@ -658,7 +655,6 @@ impl Engine {
         call.summary.write(entry);
     }
 
-    /// Brings the contact of a call in line with its record.
     pub(crate) fn update_interaction(&mut self, rows: &mut dyn Rows, record: &CdrRow) {
         let Some(customer) = &record.customer else {
             return;

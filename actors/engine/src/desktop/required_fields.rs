@@ -14,7 +14,6 @@ use strowger_model::ports::Rows;
 
 use crate::Engine;
 
-/// The agent's last talk, if it was in this call.
 fn talk_in(agent: &AgentRow, call: CallId) -> Option<&LastTalk> {
     agent
         .workplace

@@ -14,7 +14,6 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// A call to an emergency service begins.
     pub(crate) fn begin_emergency(&mut self, id: CallId, number: String) {
         let until = self.state.meta.now.plus(limits::EMERGENCY_RING_MS);
         let fields = [("service", Value::from(number.as_str()))];
@@ -38,7 +37,6 @@ impl Engine {
         }
     }
 
-    /// The extension from which a call comes.
     fn extension_of_caller(&self, id: CallId) -> Option<TenantKey<Extension>> {
         let call = self.state.calls.get(&id)?;
         Some((call.tenant.clone(), call.from.extension.clone()?))
@@ -58,7 +56,6 @@ impl Engine {
             .begin_emergency(now);
     }
 
-    /// A call of this extension to an emergency service ends.
     pub(crate) fn emergency_call_ended(&mut self, key: TenantKey<Extension>) {
         let now = self.state.meta.now;
         let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);

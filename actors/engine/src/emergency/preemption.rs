@@ -39,7 +39,6 @@ use crate::Engine;
 /// Pairs of RTP ports that a call needs, one for each leg.
 const PORTS_OF_CALL: usize = 2;
 
-/// A way out for an emergency call.
 struct Way {
     trunk: TrunkName,
     /// The destination as the site names it.

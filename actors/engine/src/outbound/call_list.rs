@@ -26,7 +26,6 @@ use strowger_state::outbound::is_recently_listed;
 use crate::Engine;
 use crate::desktop::outcomes::check_text;
 
-/// A task that is to be made. Nothing refuses it any more.
 pub(crate) struct PlannedTask {
     pub(super) wish: NewTask,
     pub(super) number: E164,
@@ -34,11 +33,8 @@ pub(crate) struct PlannedTask {
     pub(super) consent: String,
 }
 
-/// A task that was asked for.
 pub(crate) struct AddedTask {
-    /// Its id.
     pub(crate) id: TaskId,
-    /// False if it was there before.
     pub(crate) is_new: bool,
 }
 
@@ -55,7 +51,6 @@ impl Engine {
         Ok(self.add_planned_task(rows, tenant, planned))
     }
 
-    /// Makes a task that was planned, and reports it.
     pub(crate) fn add_planned_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -71,7 +66,6 @@ impl Engine {
         made
     }
 
-    /// Checks the wish for a task.
     pub(crate) fn plan_task(
         &self,
         rows: &dyn Rows,
@@ -158,7 +152,6 @@ impl Engine {
         AddedTask { id, is_new: true }
     }
 
-    /// Gives a new task its id, and writes it.
     pub(super) fn insert_task(&mut self, rows: &mut dyn Rows, task: Task) -> TaskId {
         let id = TaskId(self.mint_id());
         self.write_task(rows, None, Task { id, ..task });
@@ -259,7 +252,6 @@ impl Engine {
         self.write_task(rows, Some(&before), task);
     }
 
-    /// Puts customers on the list of a campaign.
     pub(crate) fn add_task_batch(
         &mut self,
         rows: &mut dyn Rows,
@@ -585,7 +577,6 @@ impl Engine {
         self.event(kind, task.id, fields);
     }
 
-    /// Reports something about a campaign.
     pub(crate) fn campaign_event<const N: usize>(
         &mut self,
         kind: &str,
@@ -618,7 +609,6 @@ impl Engine {
     }
 }
 
-/// A campaign of a site.
 pub(crate) fn campaign_of<'s>(
     site: &'s Site,
     name: &CampaignName,

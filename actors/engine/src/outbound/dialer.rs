@@ -27,7 +27,6 @@ use crate::breaker::admission::DialTarget;
 use crate::crm::customers::set_call_customer;
 use crate::outbound::eligibility::{EligibleTask, Outreach};
 
-/// How an agent comes to take a task.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskRequest {
     /// The dialer assigns it.

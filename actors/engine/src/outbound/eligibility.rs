@@ -21,7 +21,6 @@ use crate::outbound::attempt_caps::PersonHistory;
 use crate::outbound::call_list::campaign_of;
 use crate::outbound::lanes::DialCursor;
 
-/// How a customer is to be contacted.
 #[derive(Clone, Copy)]
 pub(crate) enum Outreach<'a> {
     /// By the agent at this extension.
@@ -34,7 +33,6 @@ pub(crate) enum Outreach<'a> {
     Text,
 }
 
-/// A task that is eligible now.
 pub(crate) struct EligibleTask {
     pub(crate) task: Task,
     /// The one of its numbers to dial.
@@ -45,7 +43,6 @@ pub(crate) struct EligibleTask {
     pub(crate) needs_agent: bool,
 }
 
-/// The next step with a task that is due.
 enum Verdict {
     /// Call this number, as the agent's phone would dial it.
     Call(String),

@@ -29,7 +29,6 @@ const UNKNOWN_ID: &str = "no valid phone number, and no lead has this ID and nam
 const SHARED_ID: &str =
     "no valid phone number, and several leads have this ID; add the number or the full name";
 
-/// What became of one row.
 enum RowResult {
     Added(TaskId),
     Open(TaskId, Option<ListId>),
@@ -39,7 +38,6 @@ enum RowResult {
     Rejected(&'static str),
 }
 
-/// What else the user is told about a row.
 #[derive(Default)]
 struct RowNotes {
     is_updated: bool,

@@ -20,7 +20,6 @@ use strowger_state::outbound::{TASK_HEADER, task_id};
 
 use crate::Engine;
 
-/// Why a queued message is not sent now.
 pub(crate) enum WithholdReason {
     /// It stays in the outbox.
     Until(TimeMs),
@@ -74,7 +73,6 @@ impl Engine {
             .then_some((TaskState::Done, "its quota is full"))
     }
 
-    /// The limit that refuses a message to this number.
     pub(crate) fn message_limit(
         &self,
         (site, spec): (&Site, &CampaignSpec),

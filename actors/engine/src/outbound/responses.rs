@@ -20,7 +20,6 @@ use strowger_model::site::{ContentSpec, FlowStep, Site};
 use crate::Engine;
 
 impl Engine {
-    /// The content keys of the campaign that a call is made for.
     pub(crate) fn campaign_content(&self, id: CallId) -> Option<&ContentSpec> {
         let call = self.state.calls.get(&id)?;
         Some(

@@ -30,7 +30,6 @@ use crate::desktop::outcomes::check_text;
 const OPT_OUT: &str = "opt_out";
 
 impl Engine {
-    /// Moves the tasks on whose calls have ended with this command.
     pub(crate) fn advance_tasks(&mut self, rows: &mut dyn Rows) {
         while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.tasks.records) {
             self.state.batch.tasks.records += 1;

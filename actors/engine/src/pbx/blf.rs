@@ -108,7 +108,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// A subscription may have run out.
     pub(crate) fn subscription_due(&mut self, key: SubscriptionKey) {
         match self.state.subscriptions.get(&key).map(|row| row.until) {
             Some(until) if until > self.state.meta.now => {

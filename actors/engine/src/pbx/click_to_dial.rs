@@ -23,7 +23,6 @@ use strowger_model::training::Training;
 use crate::Engine;
 
 impl Engine {
-    /// Begins a call for an extension, and reports the outcome.
     pub(crate) fn dial(
         &mut self,
         rows: &dyn Rows,
@@ -163,7 +162,6 @@ impl Engine {
         self.route_call(id, destination, called)
     }
 
-    /// Where a number leads that an extension dials.
     pub(crate) fn route_dialled(&self, tenant: &TenantId, from: &Caller, to: &str) -> Destination {
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);
         match self.site(tenant) {

@@ -83,7 +83,6 @@ impl Engine {
         Some(())
     }
 
-    /// Rings the numbers if their delay has ended.
     pub(crate) fn follow_me_due(&mut self, id: CallId) -> Option<()> {
         let ringing = self.state.calls.get(&id)?.ringing()?;
         let window = ringing.follow_me.as_ref()?.dial_at?..ringing.until;

@@ -147,7 +147,6 @@ impl Engine {
         forwarders.any(|one| one.by == *extension) || call.legs.iter().any(is_there)
     }
 
-    /// The phones that ring for a call are to stop: it goes elsewhere.
     pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
         let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| is_ringing_leg(leg)) {
@@ -183,7 +182,6 @@ impl Engine {
         call.forward = Some(forward);
     }
 
-    /// Notes on a leg which extension sent the call there.
     pub(crate) fn mark_forwarded(&mut self, id: CallId, leg: LegId, forwarded: ForwardInfo) {
         if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.forwarded = Some(forwarded);

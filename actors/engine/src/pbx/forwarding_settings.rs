@@ -16,7 +16,6 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    /// Changes where an extension forwards its calls.
     pub(crate) fn set_forwards(
         &mut self,
         key: &TenantKey<Extension>,
@@ -43,7 +42,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Lets the phones of an extension ring, or not.
     pub(crate) fn set_do_not_disturb(
         &mut self,
         key: &TenantKey<Extension>,
@@ -55,7 +53,6 @@ impl Engine {
         Ok(())
     }
 
-    /// The settings of an extension so far.
     pub(crate) fn forwarding_of(
         &self,
         key: &TenantKey<Extension>,
@@ -68,7 +65,6 @@ impl Engine {
         Ok(known.unwrap_or_else(|| ForwardingRow::new(key.0.clone(), key.1.clone())))
     }
 
-    /// Refuses a number to which an extension cannot forward.
     fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
         let from = Caller::from_extension(extension.clone());

@@ -14,7 +14,6 @@ use strowger_model::site::RoomSpec;
 use crate::Engine;
 
 impl Engine {
-    /// The configuration of the room that a call is in.
     fn current_room(&self, id: CallId) -> Option<&RoomSpec> {
         let call = self.state.calls.get(&id)?;
         self.site(&call.tenant)?.room(call.room()?)

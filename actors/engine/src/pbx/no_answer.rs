@@ -58,7 +58,6 @@ impl Engine {
         false
     }
 
-    /// The phones of this party are to stop ringing, for this reason.
     fn stop_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
         let legs = self.state.calls.legs_mut(id);
         for leg in legs.filter(|leg| is_ringing_leg(leg) && leg.role == *role) {

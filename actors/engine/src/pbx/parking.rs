@@ -99,7 +99,6 @@ impl Engine {
         self.state.calls.values().filter(is_own).count()
     }
 
-    /// Parks the party that is being passed on.
     pub(crate) fn park_at(&mut self, id: CallId, place: &str) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
         let return_ms = self.park_timeout_ms(&call.tenant, place);

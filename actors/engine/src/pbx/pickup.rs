@@ -41,7 +41,6 @@ impl Engine {
             .min()
     }
 
-    /// True when an extension may pick up the calls of another one.
     fn may_pick_up(&self, by: &TenantKey<Extension>, of: &Extension) -> bool {
         let site = self.site(&by.0);
         let group =

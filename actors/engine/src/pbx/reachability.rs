@@ -14,7 +14,6 @@ use strowger_model::site::Site;
 use crate::Engine;
 
 impl Engine {
-    /// A phone was seen to answer again, or to answer no more.
     pub(crate) fn update_phone_reachability(&mut self, seen: PhoneProbeResult) -> Reply {
         let key = (seen.tenant, seen.phone);
         let site = self.site(&key.0);
@@ -89,7 +88,6 @@ impl Engine {
         }
     }
 
-    /// Forgets that a phone fails, because it is gone.
     pub(crate) fn clear_phone_failure(&mut self, key: &TenantKey<PhoneName>) {
         if self.state.failing.remove(key).is_some() {
             self.touch_phone(key);
@@ -176,7 +174,6 @@ impl Engine {
     }
 }
 
-/// True when the site wants this phone checked.
 fn is_checked(site: &Site, phone: &PhoneName) -> bool {
     match phone {
         PhoneName::Extension(extension) => site

@@ -19,7 +19,6 @@ use crate::Engine;
 use crate::acd::offer::is_device_failure;
 
 impl Engine {
-    /// A phone registers, refreshes, asks or leaves.
     pub(crate) fn register(&mut self, wish: &Register) -> Reply {
         let key = (wish.tenant.clone(), wish.extension.clone());
         let site = self.site(&wish.tenant);
@@ -177,7 +176,6 @@ impl Engine {
         live.next().is_some_and(|first| first.is_silent) && live.all(|binding| binding.is_silent)
     }
 
-    /// True when both extensions have a phone registered from one host.
     pub(crate) fn is_registered_from_same_host(
         &self,
         one: &TenantKey<Extension>,
@@ -194,7 +192,6 @@ impl Engine {
         hosts(one).iter().any(|host| others.contains(host))
     }
 
-    /// A binding may have ended.
     pub(crate) fn registration_due(&mut self, key: &TenantKey<Extension>) {
         let Some(mut row) = self.state.registrations.get(key).cloned() else {
             return;

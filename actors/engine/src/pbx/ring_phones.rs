@@ -104,7 +104,6 @@ impl Engine {
         refused
     }
 
-    /// Sets the deadline at which the ringing ends.
     pub(crate) fn start_ring_timeout(&mut self, id: CallId) {
         self.state.set_deadline(
             self.state.meta.now.plus(limits::EXTENSION_RING_MS),

@@ -53,7 +53,6 @@ impl Engine {
         }
     }
 
-    /// The last transfer of a call.
     pub(crate) fn last_transfer(&mut self, id: CallId) -> Option<&mut Transfer> {
         self.state.calls.get_mut(&id)?.transfers.last_mut()
     }
@@ -87,7 +86,6 @@ impl Engine {
         }
     }
 
-    /// The progress of the last transfer of a call.
     pub(crate) fn transfer_progress(&self, id: CallId) -> Option<TransferProgress> {
         let last = self.state.calls.get(&id)?.transfers.last()?;
         Some(last.progress)

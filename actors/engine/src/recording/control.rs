@@ -58,7 +58,6 @@ impl Engine {
         }
     }
 
-    /// The queue to which the audio that is recorded now belongs.
     fn recorded_queue<'c>(&self, call: &'c CallRow) -> Option<&'c QueueName> {
         call.current_queue()
             .filter(|_| call.visit.is_some() || self.has_level(3))

@@ -86,7 +86,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// Notes which recordings a node has on its disk.
     pub(crate) fn record_replicas(
         &mut self,
         rows: &mut dyn Rows,

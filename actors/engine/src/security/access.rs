@@ -34,7 +34,6 @@ impl Engine {
         }
     }
 
-    /// Makes an access token.
     pub(crate) fn create_token(
         &mut self,
         spec: TokenSpec,
@@ -128,7 +127,6 @@ impl Engine {
         }
     }
 
-    /// Revokes an access token.
     pub(crate) fn revoke_token(&mut self, token: TokenId) -> Reply {
         let Some(row) = self.state.tokens.remove(&token) else {
             return Reply::Refused(Rejection::NotFound(format!("token {token}")));
@@ -137,7 +135,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// An access token has ended.
     pub(crate) fn token_due(&mut self, token: TokenId) {
         let now = self.state.meta.now;
         if self
@@ -181,7 +178,6 @@ impl Engine {
         }
     }
 
-    /// Replaces the admin token by another one.
     pub(crate) fn rotate_admin_token(&mut self) -> Reply {
         self.state.meta.admin_renewals += 1;
         let renewals = self.state.meta.admin_renewals;

@@ -32,7 +32,6 @@ fn prefix_of(network: &IpNet) -> Option<u8> {
     Some(network.prefix_len()).filter(|prefix| *prefix < whole)
 }
 
-/// True if two networks have an address in common.
 fn overlap(one: &IpNet, other: &IpNet) -> bool {
     one.contains(&other.network()) || other.contains(&one.network())
 }
@@ -231,7 +230,6 @@ impl Engine {
         }
     }
 
-    /// Somebody lets a source in again.
     pub(crate) fn lift_ban(&mut self, source: IpAddr) -> Reply {
         let source = source_of(source);
         let own = self

@@ -6,7 +6,6 @@ use strowger_model::srtp::MediaKind;
 use crate::Engine;
 
 impl Engine {
-    /// Notes how the sound of a leg travels.
     pub(crate) fn set_media_kind(&mut self, id: CallId, leg: LegId, media: MediaKind) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| leg.is_live()) {

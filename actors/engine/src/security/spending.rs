@@ -96,7 +96,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes that a limit of somebody has refused a call.
     pub(crate) fn record_limit_hit(&mut self, payer: Payer, outgoing: &BillableCall, limit: Limit) {
         let hit = LimitHit {
             at: self.state.meta.now,

@@ -21,7 +21,6 @@ use strowger_state::statistics::count::{spans, staffed};
 use crate::Engine;
 
 impl Engine {
-    /// Counts a fact of `subject` that happened at `at`.
     pub(crate) fn count(&mut self, subject: TenantKey<Subject>, at: TimeMs, fact: Fact) {
         if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
             self.count(share, at, fact);
@@ -136,7 +135,6 @@ impl Engine {
         *changes.entry(name.to_owned()).or_default() += change;
     }
 
-    /// The live figures of a subject, to be changed.
     pub(crate) fn figure_row(&mut self, subject: &TenantKey<Subject>) -> &mut StatsRow {
         let new = || StatsRow::new(subject.0.clone(), subject.1.clone());
         self.state.figures.get_or_insert_with(subject, new)
@@ -413,7 +411,6 @@ impl Engine {
         self.count_queue(&tenant, &queue, Fact::Expected { waited_ms, off_ms });
     }
 
-    /// Notes a fact on its call, counted for this queue and this agent.
     pub(crate) fn attach_fact(
         &mut self,
         id: CallId,

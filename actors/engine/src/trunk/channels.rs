@@ -25,13 +25,11 @@ use strowger_state::State;
 
 use crate::Engine;
 
-/// Why no further way out was taken.
 pub(crate) enum DialOutError {
     /// Every trunk that could take the call is full, too busy, or has an open breaker.
     Full,
     /// Every destination has been tried, or there is none.
     Tried,
-    /// A limit refuses the call.
     Limited(Limit),
 }
 

@@ -145,7 +145,6 @@ impl Engine {
         Ok(())
     }
 
-    /// The row of a trunk, to be changed.
     pub(crate) fn trunk_row_mut(&mut self, trunk: &TenantKey<TrunkName>) -> &mut TrunkRow {
         let new = || TrunkRow::new(trunk.0.clone(), trunk.1.clone());
         self.state.trunks.get_or_insert_with(trunk, new)

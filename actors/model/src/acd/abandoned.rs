@@ -17,7 +17,6 @@ const DIGITS_ALIKE_MIN: usize = 7;
 pub struct AbandonedCallerRow {
     /// The first call in which the caller gave up. Its id names the row.
     pub id: CallId,
-    /// The caller's tenant.
     pub tenant: TenantId,
     /// The queue in which the caller gave up last.
     pub queue: QueueName,
@@ -25,9 +24,7 @@ pub struct AbandonedCallerRow {
     pub from: Caller,
     /// The number that the caller had dialled. It is shown when the exchange calls back.
     pub to: String,
-    /// The customer's record, if known.
     pub customer: Option<CustomerId>,
-    /// The client company that was called.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
     /// How often the caller gave up.
@@ -50,7 +47,6 @@ impl AbandonedCallerRow {
         client.is_none() || self.client.as_ref() == client || Some(&self.queue) == queue
     }
 
-    /// True if this customer, or somebody at one of these numbers, is the caller.
     pub fn matches_caller(&self, customer: Option<&CustomerId>, numbers: &[String]) -> bool {
         let is_customer = customer.is_some() && self.customer.as_ref() == customer;
         is_customer || numbers.iter().any(|number| self.has_number(number))

@@ -21,11 +21,9 @@ pub const MISSED: &str = "missed ";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Activity")]
 pub enum AgentActivity {
-    /// Nothing.
     Idle,
     /// A call rings at the agent's phone.
     Offered(CallId),
-    /// Talking with a caller.
     Talking(CallId),
     /// After-call work until this time.
     WrapUp(TimeMs),
@@ -36,24 +34,19 @@ pub enum AgentActivity {
 pub enum ManualWrapUp {
     /// It starts after the current call.
     Pending,
-    /// It has started.
     Active,
 }
 
-/// An agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentRow {
-    /// The agent's tenant.
     pub tenant: TenantId,
     /// The id in the site file.
     pub id: AgentId,
     /// Extension of the agent's station: the site's, unless signed in elsewhere.
     pub extension: Option<Extension>,
-    /// True from sign-in to sign-out.
     pub signed_in: bool,
     /// Reason of the pause.
     pub paused: Option<String>,
-    /// The agent's part in a call.
     pub activity: AgentActivity,
     /// Until then the agent gets no offers, because the phone failed.
     pub unreachable_until: Option<TimeMs>,
@@ -113,10 +106,8 @@ pub struct AgentRow {
     /// Per-queue state, until sign-out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub memberships: BTreeMap<QueueName, QueueMembership>,
-    /// Requested wrap-up.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub manual_wrap_up: Option<ManualWrapUp>,
-    /// The agent's conversations.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub inbox: Inbox,
 }
@@ -124,19 +115,13 @@ pub struct AgentRow {
 /// The state shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AgentState {
-    /// Not at work.
     SignedOut,
-    /// Could take a call now.
     Ready,
-    /// A call rings.
     Offered,
-    /// Talking.
     Talking,
     /// Talking, and the far end or the agent holds.
     Held,
-    /// After-call work.
     WrapUp,
-    /// Paused.
     Paused,
     /// Signed in, but the phone cannot be reached.
     NoPhone,
@@ -160,7 +145,6 @@ impl AgentState {
         Self::ALL.iter().position(|one| *one == self).unwrap_or(0)
     }
 
-    /// The word in lists and events.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::SignedOut => "signed_out",
@@ -296,7 +280,6 @@ impl AgentRow {
         }
     }
 
-    /// True while paused for having missed too many offers.
     pub fn paused_by_misses(&self) -> bool {
         let reason = self.paused.as_deref();
         reason.is_some_and(|reason| reason.starts_with(MISSED))
@@ -354,7 +337,6 @@ impl AgentRow {
         }
     }
 
-    /// True if the state shown last is a talk or its wrap-up.
     fn is_shown_busy(&self) -> bool {
         matches!(
             self.shown,
@@ -363,7 +345,6 @@ impl AgentRow {
     }
 }
 
-/// The state of an agent's phone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneState {
     /// Nothing registered and no fixed contact.
@@ -372,6 +353,5 @@ pub enum PhoneState {
     Busy,
     /// In the agent's call, and held.
     Held,
-    /// Reachable and free.
     Free,
 }

@@ -9,7 +9,6 @@ use crate::ids::AgentId;
 use crate::site::Strategy;
 use crate::time::TimeMs;
 
-/// Everything that a caller's turn depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PriorityFactors {
     /// Place by arrival: lower came earlier.
@@ -68,10 +67,8 @@ impl PriorityFactors {
     }
 }
 
-/// Everything that an agent's turn depends on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentRankFactors {
-    /// Idle since then.
     pub idle_since: TimeMs,
     /// Number of the last offer; 0 = none yet.
     pub last_offer: u64,
@@ -88,14 +85,12 @@ pub struct AgentRankFactors {
 pub struct AgentRank(pub u32, pub u64, pub u64);
 
 impl AgentRank {
-    /// The same turn among the agents with this penalty.
     #[must_use]
     pub fn with_penalty(self, penalty: u32) -> Self {
         Self(penalty, self.1, self.2)
     }
 }
 
-/// The turn of an agent by a strategy.
 pub fn agent_rank(strategy: Strategy, agent: &AgentId, factors: &AgentRankFactors) -> AgentRank {
     let idle = factors.idle_since.0;
     match strategy {

@@ -15,18 +15,12 @@ use crate::call::{Caller, SkippedAgent};
 use crate::ids::{AgentId, CallId, CustomerId, QueueName, RecordingId, TenantId};
 use crate::time::TimeMs;
 
-/// The stage of a callback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallbackState {
     /// Its turn has not come.
     Waiting,
     /// The customer is dialled, and this agent is kept free meanwhile.
-    Dialling {
-        /// The attempt.
-        call: CallId,
-        /// The agent.
-        agent: AgentId,
-    },
+    Dialling { call: CallId, agent: AgentId },
     /// The customer was not reached, and is not dialled again before this time.
     Resting {
         /// When it waits again.
@@ -36,7 +30,6 @@ pub enum CallbackState {
     Offered {
         /// The call that rings there.
         call: CallId,
-        /// The agent.
         agent: AgentId,
     },
     /// Its queue was removed, or offers no callbacks any more. It resumes if that is undone.
@@ -47,7 +40,6 @@ pub enum CallbackState {
 }
 
 impl CallbackState {
-    /// The word in lists.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Waiting => "waiting",
@@ -75,14 +67,11 @@ impl CallbackState {
     }
 }
 
-/// A customer to be called back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallbackRow {
     /// The call in which the caller asked for it. Its id names the callback.
     pub id: CallId,
-    /// The customer's tenant.
     pub tenant: TenantId,
-    /// The queue.
     pub queue: QueueName,
     /// The caller to be dialled.
     pub from: Caller,
@@ -96,7 +85,6 @@ pub struct CallbackRow {
     pub priority: i64,
     /// Steps of the queue's rule that had passed when the customer hung up.
     pub step: usize,
-    /// The customer's record, if known.
     pub customer: Option<CustomerId>,
     /// When the customer asked for it.
     pub taken_at: TimeMs,
@@ -105,7 +93,6 @@ pub struct CallbackRow {
     /// Agents who did not take it when they were rung first. The list begins anew with each
     /// attempt.
     pub passed_over: Vec<SkippedAgent>,
-    /// Its stage.
     pub state: CallbackState,
     /// The message that the customer has left in the mailbox of the queue. The agent hears it first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -124,7 +111,6 @@ pub struct CallbackRow {
     /// It was offered in outage mode, so its queue needs no callback settings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub from_outage: bool,
-    /// Its calls that cost no attempt.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub refunds: Refunds,
 }
@@ -200,14 +186,12 @@ pub struct CallbackIndex {
 }
 
 impl CallbackIndex {
-    /// The index of these rows.
     pub fn from_rows<'r>(rows: impl Iterator<Item = &'r CallbackRow>) -> Self {
         let mut index = Self::default();
         rows.for_each(|row| index.upsert(row));
         index
     }
 
-    /// Takes in a row that is new or has changed its stage.
     pub fn upsert(&mut self, row: &CallbackRow) {
         if let Some(owner) = row.owner() {
             self.owners.insert(owner, row.id);
@@ -222,7 +206,6 @@ impl CallbackIndex {
         turns.insert((row.order, row.id));
     }
 
-    /// Forgets a row.
     pub fn remove(&mut self, row: &CallbackRow) {
         if let Some(owner) = row.owner() {
             self.owners.remove(&owner);
@@ -246,7 +229,6 @@ impl CallbackIndex {
         }
     }
 
-    /// The callback of this owner.
     pub fn by_owner(&self, owner: &CallbackOwnerKey) -> Option<CallId> {
         self.owners.get(owner).copied()
     }

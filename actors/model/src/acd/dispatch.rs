@@ -17,21 +17,17 @@ use crate::limits;
 use crate::site::{AgentSpec, RelaxStep, Site, Strategy};
 use crate::time::TimeMs;
 
-/// A key inside one tenant.
 pub type Of<K> = (TenantId, K);
 
-/// Number of a pool.
 pub type PoolId = usize;
 
 /// The callers of one queue who have passed the same steps of its rule, and the agents
 /// who may serve them.
 #[derive(Debug, PartialEq, Eq)]
 pub struct AgentPool {
-    /// The queue.
     pub queue: Of<QueueName>,
     /// Steps of the queue's rule passed.
     pub step: usize,
-    /// How agents are picked.
     pub strategy: Strategy,
     /// Agents who may serve, whatever they are doing.
     pub members: BTreeSet<AgentId>,
@@ -47,7 +43,6 @@ pub struct AgentPool {
     ranked: BTreeSet<(Reverse<i64>, u64)>,
 }
 
-/// An agent as the pools know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PoolPresence {
     /// Signed in and not paused.
@@ -78,28 +73,21 @@ impl PoolPresence {
     }
 }
 
-/// Where a caller seeks an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentSearch {
-    /// Among the agents of a pool.
     Pool(PoolId),
     /// For one agent only, for a while.
     Agent(Of<AgentId>),
 }
 
-/// A caller who seeks an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoutingRequest {
-    /// Where the caller seeks.
     pub search: AgentSearch,
-    /// Everything that the caller's turn depends on.
     pub claim: PriorityFactors,
 }
 
-/// How far the callers of a pool have been looked at.
 #[derive(Clone, Copy, Debug)]
 pub enum PoolCursor {
-    /// Nobody yet.
     Start,
     /// The aged callers up to this one.
     Aged(u64),
@@ -112,7 +100,6 @@ pub enum PoolCursor {
     },
 }
 
-/// How a pool's callers are ordered.
 #[derive(Clone, Copy, Debug)]
 pub struct PoolScan {
     /// The time that decides who is aged.
@@ -276,7 +263,6 @@ impl Dispatch {
         rivals.map(|(other, shared)| (*other, *shared))
     }
 
-    /// The pool with this number.
     pub fn pool(&self, id: PoolId) -> Option<&AgentPool> {
         self.pools.get(id)
     }
@@ -290,12 +276,10 @@ impl Dispatch {
             .find(|id| self.pools.get(*id).is_some_and(|pool| pool.queue == *queue))
     }
 
-    /// Callers who seek an agent.
     pub fn routing_requests(&self) -> impl Iterator<Item = (CallId, &RoutingRequest)> {
         self.calls.iter().map(|(call, seeker)| (*call, seeker))
     }
 
-    /// An agent as last noted.
     pub fn presence(&self, key: &Of<AgentId>) -> Option<&PoolPresence> {
         self.agents.get(key)
     }
@@ -317,7 +301,6 @@ impl Dispatch {
             .max()
     }
 
-    /// Callers who wait for one agent.
     pub fn reserved_for(&self, key: &Of<AgentId>) -> impl Iterator<Item = CallId> {
         self.meant
             .get(key)

@@ -43,7 +43,6 @@ pub struct WaitInputs {
 }
 
 impl WaitEstimator {
-    /// Counts a fact of the queue.
     pub fn record(&mut self, fact: Fact) {
         match fact {
             Fact::Rang(ms) => {
@@ -69,7 +68,6 @@ impl WaitEstimator {
         }
     }
 
-    /// Counts a caller whom nobody served.
     pub fn record_abandon(&mut self, waited_ms: u64) {
         self.depart(waited_ms, true);
     }

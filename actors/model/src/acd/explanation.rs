@@ -12,7 +12,6 @@ use crate::limits;
 use crate::site::Strategy;
 use crate::time::TimeMs;
 
-/// Why an agent was not a candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exclusion {
     /// Serves the queue, but the skills do not suffice.
@@ -23,7 +22,6 @@ pub enum Exclusion {
     State(AgentState),
     /// The caller waits for another agent for a while.
     Meant,
-    /// Has no free capacity for the channel.
     Capacity,
     /// Has let too many conversations time out.
     Away,
@@ -32,7 +30,6 @@ pub enum Exclusion {
 }
 
 impl Exclusion {
-    /// The word in lists.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Skills => "skills",
@@ -46,13 +43,10 @@ impl Exclusion {
     }
 }
 
-/// An agent who could have taken the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Considered")]
 pub struct CandidateAgent {
-    /// The agent.
     pub agent: AgentId,
-    /// Idle for so long, ms.
     pub idle_ms: u64,
     /// Calls since sign-in.
     pub calls: u64,
@@ -76,7 +70,6 @@ pub struct CandidateCounts {
     pub unfit: u32,
 }
 
-/// Why a caller was offered to these agents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Explanation")]
 pub struct RoutingExplanation {
@@ -84,17 +77,13 @@ pub struct RoutingExplanation {
     pub index: u64,
     /// When it was committed.
     pub at: TimeMs,
-    /// The call.
     pub call: CallId,
     /// The first leg rung for it.
     pub leg: LegId,
-    /// The caller's tenant.
     pub tenant: TenantId,
-    /// The queue.
     pub queue: QueueName,
     /// Steps passed of those that let more agents serve.
     pub step: u32,
-    /// How agents are picked.
     pub strategy: Strategy,
     /// Thousandths of the caller's score.
     pub score: i64,
@@ -102,7 +91,6 @@ pub struct RoutingExplanation {
     pub weight: i64,
     /// Priority of the caller within it.
     pub priority: i64,
-    /// Waited for so long, ms.
     pub waited_ms: u64,
     /// Past the ageing ceiling: served before all who are not.
     pub aged: bool,

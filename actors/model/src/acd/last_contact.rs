@@ -11,11 +11,8 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ContactRow")]
 pub struct LastContactRow {
-    /// When.
     pub at: TimeMs,
-    /// The agent who answered.
     pub agent: AgentId,
-    /// The call.
     pub call: CallId,
 }
 

@@ -12,10 +12,8 @@ use crate::time::TimeMs;
 /// An agent's state in one queue. The default takes calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueMembership {
-    /// The agent has logged out of this queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_left: bool,
-    /// The reason for a pause in this queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paused: Option<String>,
     /// The start of the last such pause.
@@ -46,16 +44,13 @@ pub struct MemberLabels {
     pub name: Option<String>,
 }
 
-/// The options of a queue login.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueLogin {
     /// Joins paused, for this reason.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paused: Option<String>,
-    /// The penalty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub penalty: u32,
-    /// AMI's names.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub labels: MemberLabels,
     /// The author may lend the agent to a queue that the agent does not serve.
@@ -72,9 +67,7 @@ pub enum MembershipChange {
     Leave(QueueName),
     /// Pauses for a reason. An agent who is paused in every queue is Not ready.
     Pause(Option<QueueName>, String),
-    /// Ends a pause.
     Unpause(Option<QueueName>),
-    /// Sets the penalty.
     Penalty(Option<QueueName>, u32),
     /// Pauses for a reason, or without one unpauses, in those of these queues that the agent has joined.
     SetPauses(Vec<QueueName>, Option<String>),
@@ -95,7 +88,6 @@ impl QueueMembership {
         !self.has_left && self.paused.is_none()
     }
 
-    /// The state in events and the API.
     pub fn state_name(&self) -> &'static str {
         match (self.has_left, &self.paused) {
             (true, _) => "left",
@@ -123,7 +115,6 @@ impl AgentRow {
             .filter(move |queue| self.paused.is_some() || self.queue_pause(queue).is_none())
     }
 
-    /// True if the agent has logged out of this queue.
     pub fn has_left(&self, queue: &QueueName) -> bool {
         self.memberships
             .get(queue)

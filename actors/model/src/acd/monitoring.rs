@@ -28,13 +28,11 @@ named_enum! {
     }
 }
 
-/// A supervisor who takes part in a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Listener")]
 pub struct CallMonitor {
     /// The extension of the supervisor's phone.
     pub at: Extension,
-    /// How far.
     pub mode: MonitorMode,
     /// The only leg that hears a whisper; `None` follows the agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -80,7 +78,6 @@ impl LegRow {
 }
 
 impl CallRow {
-    /// The supervisor at this extension.
     pub fn listener(&self, at: &Extension) -> Option<&CallMonitor> {
         self.listeners.iter().find(|one| one.at == *at)
     }

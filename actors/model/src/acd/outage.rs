@@ -9,7 +9,6 @@ use crate::ivr::speech::DtmfDigit;
 use crate::site::Callback;
 use crate::time::TimeMs;
 
-/// The DTMF digit that accepts the callback offer.
 pub const CALLBACK_DIGIT: char = '1';
 
 /// An active outage. A call must match each filter that is not empty.
@@ -17,7 +16,6 @@ pub const CALLBACK_DIGIT: char = '1';
 pub struct OutageRow {
     /// Derived from the filters, so that repeating a command updates its outage.
     pub id: String,
-    /// The tenant.
     pub tenant: TenantId,
     /// Filter by queue.
     pub queues: BTreeSet<QueueName>,
@@ -25,17 +23,13 @@ pub struct OutageRow {
     pub numbers: BTreeSet<String>,
     /// Filter by [caller pattern](crate::pbx::blocklist).
     pub callers: BTreeSet<String>,
-    /// The audio.
     pub notice: BlobId,
     /// Its text or file name.
     pub label: String,
-    /// Whether a callback is offered.
     pub callback: bool,
     /// Who started or last updated it.
     pub started_by: String,
-    /// When it started.
     pub started_at: TimeMs,
-    /// When it expires.
     pub until: TimeMs,
     /// Calls that were played the notice.
     pub calls: u64,
@@ -43,17 +37,14 @@ pub struct OutageRow {
     pub callbacks: u64,
 }
 
-/// A call's encounter with an outage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OutageHeard")]
 pub struct OutageEncounter {
-    /// The outage.
     pub id: String,
     /// The queue that the caller was heading for, once that is known.
     pub queue: Option<QueueName>,
 }
 
-/// The callback settings of a queue that has none.
 pub fn default_callback() -> Callback {
     Callback::with_defaults(DtmfDigit::default())
 }

@@ -14,9 +14,7 @@ pub type SavedPositionKey = (TenantId, QueueName, String);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PlaceRow")]
 pub struct SavedPositionRow {
-    /// The caller's tenant.
     pub tenant: TenantId,
-    /// The queue.
     pub queue: QueueName,
     /// The number that takes it up again.
     pub number: String,
@@ -24,12 +22,10 @@ pub struct SavedPositionRow {
     pub order: u64,
     /// From when on the wait counted there.
     pub since: TimeMs,
-    /// Until when it is kept.
     pub until: TimeMs,
 }
 
 impl SavedPositionRow {
-    /// Its key.
     pub fn key(&self) -> SavedPositionKey {
         (self.tenant.clone(), self.queue.clone(), self.number.clone())
     }

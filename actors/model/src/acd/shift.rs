@@ -8,9 +8,7 @@ use crate::time::TimeMs;
 /// An agent's shifts that start on one day.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftRow {
-    /// The agent's tenant.
     pub tenant: TenantId,
-    /// The agent.
     pub agent: AgentId,
     /// The local date, in days since 1970.
     pub day: u32,
@@ -21,7 +19,6 @@ pub struct ShiftRow {
 /// A part of a shift with one activity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftEntry {
-    /// The start.
     pub start: TimeMs,
     /// The exclusive end.
     pub end: TimeMs,
@@ -43,7 +40,6 @@ impl ShiftRow {
         key
     }
 
-    /// The key of an agent's day.
     pub fn key_of(tenant: &TenantId, agent: &AgentId, day: u32) -> Vec<u8> {
         let mut key = Self::prefix(tenant, day);
         key.extend_from_slice(agent.as_str().as_bytes());

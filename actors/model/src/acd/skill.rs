@@ -12,20 +12,15 @@ use serde::{Deserialize, Serialize};
 use crate::ids::SkillName;
 use crate::limits;
 
-/// The highest level.
 pub const LEVEL_MAX: u8 = 10;
 
-/// The skills that a queue asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SkillRule {
-    /// Nothing.
     #[default]
     Anyone,
     /// This skill at this level or a higher one.
     AtLeast(SkillName, u8),
-    /// All of these.
     All(Vec<SkillRule>),
-    /// One of these.
     Either(Vec<SkillRule>),
 }
 
@@ -53,7 +48,6 @@ impl SkillRule {
         }
     }
 
-    /// True when an agent with these levels may serve.
     pub fn matches(&self, levels: &BTreeMap<SkillName, u8>) -> bool {
         match self {
             Self::Anyone => true,
@@ -63,7 +57,6 @@ impl SkillRule {
         }
     }
 
-    /// The skills it names.
     pub fn names(&self) -> BTreeSet<&SkillName> {
         match self {
             Self::Anyone => BTreeSet::new(),
@@ -96,7 +89,6 @@ impl fmt::Display for SkillRule {
     }
 }
 
-/// A word of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Word {
     Name(String),

@@ -8,7 +8,6 @@ use crate::ids::{AgentId, QueueName};
 
 /// Name of the answer that counts in the figures.
 pub const SCORE: &str = "score";
-/// The best score.
 const BEST: u8 = 5;
 /// The lowest score of a satisfied caller.
 pub const SATISFIED: u8 = 4;
@@ -16,9 +15,7 @@ pub const SATISFIED: u8 = 4;
 /// The answers of a caller after the talk with an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
-    /// The queue that asks.
     pub queue: QueueName,
-    /// The agent.
     pub agent: AgentId,
     /// The answers so far, under the names that the flow gives them.
     pub answers: BTreeMap<String, String>,

@@ -17,17 +17,14 @@ use crate::time::TimeMs;
 /// A waiting caller: since when, and the number by arrival.
 type Stand = (TimeMs, u64);
 
-/// The waiting callers of one queue.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct WaitingLine(BTreeMap<i64, BTreeSet<Stand>>);
 
 impl WaitingLine {
-    /// Adds a caller.
     pub fn insert(&mut self, priority: i64, since: TimeMs, order: u64) {
         self.0.entry(priority).or_default().insert((since, order));
     }
 
-    /// Removes a caller who waits no more.
     pub fn remove(&mut self, priority: i64, since: TimeMs, order: u64) {
         if let Some(stands) = self.0.get_mut(&priority) {
             stands.remove(&(since, order));
@@ -37,12 +34,10 @@ impl WaitingLine {
         }
     }
 
-    /// How many callers wait.
     pub fn len(&self) -> usize {
         self.0.values().map(BTreeSet::len).sum()
     }
 
-    /// True when nobody waits.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -9,7 +9,6 @@ use crate::time::TimeMs;
 /// A "call me back" request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebCallback {
-    /// The tenant.
     pub tenant: TenantId,
     /// The chat.
     pub account: AccountId,

@@ -3,7 +3,6 @@
 use crate::call::Cause;
 use crate::trunk::is_carrier_rejection;
 
-/// The scope of a failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SipScope {
     /// The carrier did its job: busy, no answer, an unknown number. Only a long run of one result is suspect.

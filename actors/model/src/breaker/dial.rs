@@ -15,7 +15,6 @@ use crate::time::TimeMs;
 pub struct AutoDial {
     /// The id of its task, callback or fax.
     pub item: u64,
-    /// The item's earlier refunds.
     pub refunds: Refunds,
     /// The open trunk that it may probe.
     pub probe: Option<TrunkName>,
@@ -34,7 +33,6 @@ pub struct AutoDial {
 /// What the carrier has said on one leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DialProgress {
-    /// The leg.
     pub leg: LegId,
     /// It got an 18x.
     pub has_progress: bool,
@@ -50,7 +48,6 @@ pub struct DialProgress {
     pub is_answered: bool,
 }
 
-/// A response on the trunk leg of an automatic call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CarrierResponse {
     /// 180.
@@ -79,7 +76,6 @@ pub struct Refunds {
 /// A spent attempt that is refunded if it helps to open a breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dispute {
-    /// The call.
     pub call: CallId,
     /// The callee may have noticed it.
     pub has_rung: bool,
@@ -100,18 +96,15 @@ pub struct Refund {
     pub has_rung: bool,
 }
 
-/// Why an automatic call cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DialHold {
     /// The provider that is available first.
     pub provider: CallProvider,
-    /// Its state.
     pub cause: HoldCause,
     /// When to ask again.
     pub until: TimeMs,
 }
 
-/// The state of an unavailable provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldCause {
     /// Its breaker is open because of this failure.
@@ -153,7 +146,6 @@ impl Refunds {
 }
 
 impl AutoDial {
-    /// The refund if the call ends like this.
     pub fn refund_for(&self, how: Disposition) -> Option<Refund> {
         if how == Disposition::NodeLost && !self.progress.is_answered {
             let refund = self

@@ -15,12 +15,9 @@ use crate::ids::{CallId, LegId, TaskId, TenantId, TrunkName};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// What a breaker guards.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CallProvider {
-    /// A trunk.
     Trunk(TrunkName),
-    /// A voice bot.
     Bot(String),
 }
 
@@ -36,11 +33,8 @@ impl fmt::Display for CallProvider {
 /// The breaker of a provider that has failed or is paced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BreakerRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The trunk or bot.
     pub provider: CallProvider,
-    /// Set while the breaker is open.
     pub open: Option<OpenBreaker>,
     /// The items that have failed since the last accepted leg, in dial order.
     pub streak: Vec<FailedItem>,
@@ -61,7 +55,6 @@ pub struct BreakerRow {
 /// An outage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenBreaker {
-    /// Its beginning.
     pub since: TimeMs,
     /// The last failure, without personal data.
     pub reason: String,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Extension, TrunkName};
 use crate::number::E164;
 
-/// The caller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     /// Number or user part shown to the called party.
@@ -14,7 +13,6 @@ pub struct Caller {
     pub display: String,
     /// The extension that proved itself; `None` for anonymous and trunk callers.
     pub extension: Option<Extension>,
-    /// The trunk the call came over.
     pub trunk: Option<TrunkName>,
     /// The number with its country code, by the tenant's rules; `None` if it cannot have one, such
     /// as the number of an extension.
@@ -25,7 +23,6 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Somebody at the phone of an extension.
     pub fn from_extension(extension: Extension) -> Self {
         Self {
             number: extension.to_string(),

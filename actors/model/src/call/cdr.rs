@@ -58,27 +58,19 @@ named_enum! {
     }
 }
 
-/// A caller's wait in one queue.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueWait<'r> {
-    /// The queue.
     pub queue: &'r QueueName,
-    /// When the caller entered it.
     pub since: TimeMs,
-    /// The length of the wait.
     pub ms: u64,
-    /// The agent who answered, if one did.
     pub agent: Option<&'r AgentId>,
 }
 
-/// A call detail record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CdrRow {
     /// Its id; also its place in the list, since ids rise with the log.
     pub id: CdrId,
-    /// The call.
     pub call: CallId,
-    /// The call's tenant.
     pub tenant: TenantId,
     /// Caller's number.
     pub from: String,
@@ -92,7 +84,6 @@ pub struct CdrRow {
     pub direction: Direction,
     /// The callback that the call was an attempt of, if it was one.
     pub callback: Option<CallId>,
-    /// The customer at the other end.
     pub customer: Option<CustomerId>,
     /// When it arrived.
     pub started_at: TimeMs,
@@ -100,17 +91,14 @@ pub struct CdrRow {
     pub queued_at: Option<TimeMs>,
     /// When two-way talk began.
     pub answered_at: Option<TimeMs>,
-    /// When it ended.
     pub ended_at: TimeMs,
     /// Length of two-way talk.
     pub talk_ms: u64,
-    /// Queue.
     pub queue: Option<QueueName>,
     /// The agent who answered in that queue; without a queue, the one who placed or answered the call.
     pub agent: Option<AgentId>,
     /// Node that owned the call.
     pub node: NodeId,
-    /// How it ended.
     pub disposition: Disposition,
     /// Final SIP status towards the caller and Q.850 cause.
     pub cause: Cause,
@@ -129,7 +117,6 @@ pub struct CdrRow {
     /// The call in which a party of this one talked on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub joined: Option<CallId>,
-    /// Its recording.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Option<RecordingId>,
     /// Its caller did not want to be recorded, or a party has come from a call that is not to be recorded.
@@ -138,10 +125,8 @@ pub struct CdrRow {
     /// Menus and flows in which its callers were, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub menus: Vec<MenuVisit>,
-    /// The caller's answers after the talk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,
-    /// The variables of its call data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
     /// Outcomes and note of its agents. They may still change.
@@ -162,7 +147,6 @@ pub struct CdrRow {
     /// The last outage notice that the caller heard.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outage: Option<OutageEncounter>,
-    /// The IVR canaries that it reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
     /// The trunk over which the caller came.
@@ -408,7 +392,6 @@ impl CdrRow {
         self.disposition == Disposition::Abandoned && !self.is_outbound()
     }
 
-    /// True if the call came or went over this trunk, or was to go there.
     pub fn uses_trunk(&self, name: &str) -> bool {
         let is_legs = |leg: &LegRow| matches!(leg.transport_role(), LegRole::Trunk(own, _) if own.as_str() == name);
         self.legs.iter().any(is_legs) || self.trunk.as_ref().is_some_and(|own| own.as_str() == name)

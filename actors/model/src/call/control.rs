@@ -8,16 +8,13 @@ use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// The character for a pause in a DTMF sequence.
 pub const DTMF_PAUSE: char = 'w';
 
-/// The options of an originated call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DialOptions {
     /// The number that trunks present. The proposer has checked that the author may use it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub caller_id: Option<E164>,
-    /// The external party is called first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer_first: bool,
     /// The ring timeout of the first party.
@@ -45,12 +42,10 @@ pub struct CustomerFirst {
     pub answered: Option<LegId>,
 }
 
-/// A DTMF sequence.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DtmfSequence {
     /// Digits and [`DTMF_PAUSE`].
     pub digits: String,
-    /// The duration of each digit.
     pub duration_ms: u32,
     /// The digits are handled as if the leg's party had pressed them.
     pub is_received: bool,
@@ -80,15 +75,12 @@ pub struct QueuedDtmf {
     pub serial: u64,
     /// The call's epoch. A later owner skips the sequence, since repeated digits are worse than missing ones.
     pub epoch: u32,
-    /// The leg.
     pub leg: LegId,
-    /// The digits.
     pub sequence: DtmfSequence,
     /// When it should be over.
     pub until: TimeMs,
 }
 
-/// Why a call control command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ControlError {
     /// The first party of a customer-first call is not beyond a trunk.
@@ -97,13 +89,11 @@ pub enum ControlError {
     /// The customer has opted out.
     #[error("the number is on the DNC list, so it cannot be called customer-first")]
     DoNotCall,
-    /// The customer's number is barred.
     #[error("the number is barred")]
     Barred,
     /// A toll limit applies.
     #[error("a limit on outbound calls applies (`strowger limit list`)")]
     Limited,
-    /// No trunk took the call.
     #[error("no trunk can take the call now: they are full, disabled or at their call rate")]
     NoTrunk,
     /// The destination is unknown or external.
@@ -115,10 +105,8 @@ pub enum ControlError {
     /// The destination is the call's queue, or one of its parties.
     #[error("the call is already at {0}")]
     AlreadyThere(String),
-    /// The call's stage allows no redirect.
     #[error("only a queued, ringing, IVR or two-party call can be redirected")]
     NotRedirectable,
-    /// The leg cannot take DTMF.
     #[error(
         "DTMF needs a connected party, and is blocked during secure capture and emergency calls"
     )]
@@ -129,7 +117,6 @@ pub enum ControlError {
 }
 
 impl CallRow {
-    /// True for a call that was originated customer-first.
     pub fn is_customer_first(&self) -> bool {
         self.customer_first.is_some()
     }

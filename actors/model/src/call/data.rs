@@ -30,10 +30,8 @@ pub const FROM_CARRIER: [&str; 5] = [
 /// The [`VERSTAT`] of a caller ID that is probably spoofed.
 pub const VERSTAT_FAILED: &str = "failed";
 
-/// Variables by name.
 pub type Variables = BTreeMap<String, String>;
 
-/// The data attached to a live call or a callback.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallData {
     /// Variables from the carrier and the IVR.
@@ -65,7 +63,6 @@ pub fn is_private(name: &str) -> bool {
 /// The longest name of a variable that a command sets.
 pub const NAME_BYTES: usize = 64;
 
-/// Whether a name in a command is well-formed.
 pub fn is_valid_name(name: &str) -> bool {
     (1..=NAME_BYTES).contains(&name.len())
         && name
@@ -84,7 +81,6 @@ pub fn is_valid_value(value: &str) -> bool {
 }
 
 impl CallRow {
-    /// Whether the caller is answering a post-call survey.
     pub fn is_in_survey(&self) -> bool {
         self.survey.as_ref().is_some_and(|survey| !survey.is_over)
     }

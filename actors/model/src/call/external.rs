@@ -10,11 +10,9 @@ use crate::ids::LegId;
 use crate::ivr::speech::{DtmfDigit, Language};
 use crate::time::TimeMs;
 
-/// The digit that accepts a call.
 pub const ACCEPT: char = '1';
 const DECLINE: char = '2';
 
-/// The further state of an external leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExternalLeg {
     /// The dial string, with the route's prefix.
@@ -62,7 +60,6 @@ impl LegRow {
             && self.want == DesiredLegState::Alert
     }
 
-    /// True if this digit accepts or declines the call now.
     pub fn is_confirmation_digit(&self, digit: DtmfDigit) -> bool {
         self.is_confirming() && [ACCEPT, DECLINE].contains(&digit.as_char())
     }

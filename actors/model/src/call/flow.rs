@@ -34,7 +34,6 @@ impl Transport {
 /// The path a phone was last heard on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FlowRef {
-    /// Protocol.
     pub transport: Transport,
     /// Our address: a service address and port.
     pub local: SocketAddr,
@@ -49,7 +48,6 @@ pub struct FlowRef {
     pub path: Vec<String>,
 }
 
-/// Where an outgoing leg is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegTarget {
     /// Request URI.

@@ -17,12 +17,10 @@ pub enum ForwardReason {
     Set(ForwardWhen),
     /// A party of the talk passed the caller on.
     Transfer,
-    /// The number is in the extension's Follow Me list.
     FollowMe,
 }
 
 impl ForwardReason {
-    /// The word in events.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Phone => "phone",
@@ -41,7 +39,6 @@ pub struct ForwardInfo {
     pub by: Extension,
     /// The number to which it did.
     pub to: String,
-    /// Why.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: ForwardReason,
     /// Those who forwarded the call before, the first one first.
@@ -49,12 +46,9 @@ pub struct ForwardInfo {
     pub earlier: Vec<Forwarder>,
 }
 
-/// An extension that forwarded a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarder {
-    /// The extension.
     pub by: Extension,
-    /// Why.
     pub why: ForwardReason,
 }
 
@@ -85,11 +79,9 @@ impl ForwardInfo {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Forward")]
 pub struct ForwardTargets {
-    /// The extension.
     pub by: Extension,
     /// Numbers that were not tried yet, best first.
     pub to: Vec<String>,
-    /// Why.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: ForwardReason,
     /// Those who forwarded the call to this extension, the first one first.
@@ -98,7 +90,6 @@ pub struct ForwardTargets {
 }
 
 impl ForwardTargets {
-    /// Takes the next number out of the list.
     pub fn pop_next(&mut self) -> Option<ForwardInfo> {
         (!self.to.is_empty()).then(|| ForwardInfo {
             by: self.by.clone(),

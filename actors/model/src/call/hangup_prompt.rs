@@ -10,22 +10,17 @@ use crate::call::reconcile::Audio;
 use crate::ids::LegId;
 use crate::site::Script;
 
-/// The audio at a hangup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HangupPrompt {
     /// The greeting before the queue.
     Greeting,
-    /// The notice that the call is recorded.
     RecordingNotice,
     /// The position, expected wait or options.
     Announcement,
     /// The queue's advert.
     Advert,
-    /// Music on hold.
     Music,
-    /// The ringback tone.
     Ringback,
-    /// Nothing.
     Silence,
     /// A menu, or a flow with its step from 0.
     Ivr(Script, usize),

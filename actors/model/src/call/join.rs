@@ -5,12 +5,9 @@ use serde::{Deserialize, Serialize};
 use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{CallId, LegId};
 
-/// A leg in another call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherLeg {
-    /// The call.
     pub call: CallId,
-    /// The leg.
     pub leg: LegId,
 }
 

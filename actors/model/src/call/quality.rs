@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 
 /// The rating of a connection without delay and loss, in thousandths.
 const RATING_BEST: i64 = 93_200;
-/// The lowest score.
 const SCORE_WORST: u16 = 100;
 /// The length of a packet: the listener is at least that much later.
 const PACKET_US: i64 = 20_000;
@@ -66,18 +65,15 @@ pub struct StreamQuality {
     pub mos: MeanAndWorst,
     /// Lost packets, in thousandths.
     pub loss: MeanAndWorst,
-    /// Jitter, ms.
     pub jitter_ms: MeanAndWorst,
 }
 
 impl StreamQuality {
-    /// True if something was measured.
     pub fn is_known(&self) -> bool {
         self.mos != MeanAndWorst::default()
     }
 }
 
-/// The sound of a leg, as its record keeps it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegQuality {
     /// Sound from the far end, as it arrives here.
@@ -196,7 +192,6 @@ fn narrow(value: u64) -> u16 {
     u16::try_from(value).unwrap_or(u16::MAX)
 }
 
-/// A part in thousandths of the whole.
 fn permille(part: u64, whole: u64) -> u16 {
     narrow((part.saturating_mul(1_000) + whole / 2) / whole.max(1))
 }
@@ -205,7 +200,6 @@ fn permille(part: u64, whole: u64) -> u16 {
 const SCORE_MAX: u16 = 500;
 
 impl QualityAccumulator {
-    /// Adds the next one.
     pub fn add(&mut self, stretch: &QualityInterval) {
         let (packets, lost) = (u64::from(stretch.packets), u64::from(stretch.lost));
         self.packets += packets;
@@ -218,7 +212,6 @@ impl QualityAccumulator {
         }
     }
 
-    /// All of them together.
     pub fn quality(&self) -> StreamQuality {
         if self.lack.count == 0 {
             return StreamQuality::default();

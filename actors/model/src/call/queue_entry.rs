@@ -9,7 +9,6 @@ use crate::time::TimeMs;
 /// A committed choice: this call rings at this agent until then.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
-    /// The agent.
     pub agent: AgentId,
     /// When it is missed.
     pub until: TimeMs,
@@ -19,7 +18,6 @@ pub struct Offer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PassedOver")]
 pub struct SkippedAgent {
-    /// The agent.
     pub agent: AgentId,
     /// Until then the agent is not asked again, even if no other agent is at work; `None`
     /// afterwards.
@@ -30,11 +28,9 @@ pub struct SkippedAgent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Visit")]
 pub struct QueueEntry {
-    /// The queue.
     pub queue: QueueName,
     /// Place: lower came earlier. Log order of the arrival.
     pub order: u64,
-    /// When the call entered.
     pub entered_at: TimeMs,
     /// From when on the wait counts for score, turn and steps: `entered_at`, or the entry of
     /// an earlier call whose place was taken up again.
@@ -54,9 +50,7 @@ pub struct QueueEntry {
     /// Agents who missed this caller. They are asked again only when every other suitable agent at
     /// work has missed the caller too.
     pub passed_over: Vec<SkippedAgent>,
-    /// Music while waiting.
     pub music: Option<BlobId>,
-    /// The queue's advert.
     pub advert: Option<BlobId>,
     /// How often the caller asked for it.
     pub adverts: u32,
@@ -108,7 +102,6 @@ impl QueueEntry {
         self.priority.saturating_add(self.put_back)
     }
 
-    /// The offer to this agent.
     pub fn offer_to(&self, agent: &AgentId) -> Option<&Offer> {
         self.offers.iter().find(|offer| offer.agent == *agent)
     }
@@ -142,12 +135,8 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Exit")]
 pub struct QueueExit {
-    /// The queue.
     pub queue: QueueName,
-    /// Why.
     pub cause: ExitCause,
-    /// When.
     pub at: TimeMs,
-    /// How long the caller had waited there, ms.
     pub waited_ms: u64,
 }

@@ -18,7 +18,6 @@ use crate::pbx::transfer::TransferReport;
 use crate::recording::RecordedLegs;
 use crate::voicemail::mailbox::MailboxAudio;
 
-/// How far a leg has come on its owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LegPhase {
     /// Nothing done yet. An incoming leg: its INVITE is held, 100 sent.
@@ -34,14 +33,12 @@ pub enum LegPhase {
     Up,
     /// We sent CANCEL, BYE or a final answer and wait for its completion.
     Ending,
-    /// Over.
     Gone,
 }
 
 /// The audio that a leg hears.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Audio {
-    /// Nothing.
     #[default]
     Silence,
     /// The other leg, which hears this one as well.
@@ -86,14 +83,11 @@ pub enum Audio {
     Ringing,
 }
 
-/// A leg as its owner sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LegObserved {
     /// It was resumed from its checkpoint.
     pub known: bool,
-    /// How far it has come.
     pub phase: LegPhase,
-    /// The audio it hears.
     pub audio: Audio,
     /// The leg of a caller was told that it rings after a far end had begun to send audio.
     pub told_early: bool,
@@ -114,7 +108,6 @@ pub struct LegObserved {
 /// A call as its owner sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallObserved {
-    /// Its legs.
     pub legs: BTreeMap<LegId, LegObserved>,
     /// The greeting has been played to its end.
     pub greeted: bool,
@@ -132,13 +125,11 @@ pub struct CallObserved {
     pub answering: Option<u32>,
 }
 
-/// Something to be done now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Resume a leg that another owner has left: an unanswered caller, or a dialog. Or take one that
     /// rings from another call of this node, or continue the INVITE of a former owner.
     Resume(LegId),
-    /// Send an INVITE for an outgoing leg.
     Invite(LegId),
     /// Tell the caller that it rings.
     Alert(LegId),

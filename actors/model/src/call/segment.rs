@@ -32,18 +32,12 @@ named_enum! {
     }
 }
 
-/// A part of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Segment {
-    /// Ringing, waiting, talking or holding.
     pub kind: SegmentKind,
-    /// The party.
     pub party: LegRole,
-    /// The other party, if there is one.
     pub with: Option<LegRole>,
-    /// The queue in which the party waits.
     pub queue: Option<QueueName>,
-    /// When it began.
     pub from: TimeMs,
     /// When it ended; `None` while it goes on.
     pub to: Option<TimeMs>,
@@ -55,7 +49,6 @@ pub struct Segment {
     pub forwarded_by: Vec<Extension>,
 }
 
-/// A part of a call that goes on now.
 struct Current<'a> {
     kind: SegmentKind,
     party: &'a LegRole,
@@ -108,7 +101,6 @@ impl CallRow {
         Some(segments)
     }
 
-    /// The segments of a call that ends now.
     pub(crate) fn final_segments(&self, now: TimeMs) -> Vec<Segment> {
         self.closed(|one| one.to.is_none(), now)
     }
@@ -279,7 +271,6 @@ impl CallRow {
     }
 }
 
-/// The extensions that forwarded the call to the far end of a leg.
 fn forwarders(leg: &LegRow) -> Vec<Extension> {
     let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
     let forwarders = forwarders.into_iter().flatten();

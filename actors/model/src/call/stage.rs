@@ -22,11 +22,9 @@ use crate::voicemail::mailbox::{CallerRecording, GreetingKind, MailboxAudio};
 /// The stage that a call has reached. What each means stands in its file in `state/stages`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// Phones of the dialled party ring.
     Ringing(Ringing),
     /// In a queue with music; `visit.offers` says which agents are being rung.
     Waiting,
-    /// Two parties hear each other.
     Bridged(Bridged),
     /// A tone says that there is no call to take up.
     Confirming(ConfirmationTone),
@@ -41,7 +39,6 @@ pub enum Stage {
     /// An extension is called so that it can begin a call.
     #[serde(rename = "Prompting")]
     Originating(Originating),
-    /// An agent previews a campaign task.
     Preview(Preview),
     /// The callee of a campaign or customer-first call rings, without an agent.
     Outdial(Outdial),
@@ -58,23 +55,19 @@ pub enum Stage {
     Parked(Parked),
     /// A party is on hold while the other one asks a third.
     Consulting(Consulting),
-    /// Several parties hear each other.
     Conference(Conference),
     /// Somebody is to be let into a conference room.
     #[serde(rename = "Entering")]
     ConferencePin(ConferencePin),
     /// The caller hears a recording.
     Replaying(RecordingPlayback),
-    /// The caller is in a menu or flow.
     #[serde(rename = "Guided")]
     Ivr(Box<Ivr>),
     /// The caller hears a text.
     #[serde(rename = "Saying")]
     TtsPreview(TtsPreview),
-    /// The caller leaves a message in a mailbox.
     #[serde(rename = "Leaving")]
     VoicemailDeposit(VoicemailDeposit),
-    /// The caller hears the messages of a mailbox.
     #[serde(rename = "Collecting")]
     VoicemailRetrieval(VoicemailRetrieval),
     /// An agent hears the message of a customer who is then called back.
@@ -89,31 +82,24 @@ pub enum Stage {
     SecureDtmf(SecureDtmf),
     /// The caller is answered, and enters a queue with the ACK.
     Arriving(AwaitingAck),
-    /// The members of a paging group hear the caller.
     Paging(Paging),
     /// A trainee talks with a scripted caller.
     Training(TrainingTurn),
-    /// A fax is sent or received.
     Fax(crate::fax::FaxCall),
     /// The caller hears an outage notice, or its callback offer.
     Outage(OutageNotice),
-    /// The caller hears their own audio.
     EchoTest(EchoTest),
     /// The consultation call of an attended transfer to a parking lot.
     SlotReserved(SlotReservation),
 }
 
-/// Answering-machine detection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Detecting")]
 pub struct MachineDetection {
-    /// What it listens for.
     pub phase: crate::amd::AmdPhase,
-    /// Its timeout.
     pub until: TimeMs,
 }
 
-/// A turn of a training call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrainingTurn {
     /// Prompts of the script that have been played.
@@ -126,7 +112,6 @@ pub struct TrainingTurn {
     pub until: TimeMs,
 }
 
-/// The echo test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EchoTest {
     /// The language of the introduction; `None` once it has been played.
@@ -158,7 +143,6 @@ pub struct OutageNotice {
 /// The PIN prompt of hot desking.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HotDesk {
-    /// The language of the prompts.
     pub language: Language,
     /// Wrong PINs in this call.
     pub failures: u32,
@@ -170,11 +154,9 @@ pub struct HotDesk {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Arriving")]
 pub struct AwaitingAck {
-    /// The queue.
     pub queue: QueueName,
     /// Prompt played once there.
     pub greeting: Option<BlobId>,
-    /// Music while waiting there.
     pub music: Option<BlobId>,
     /// The extensions that forwarded the call there, the first one first.
     pub forwarded_by: Vec<Extension>,
@@ -183,17 +165,13 @@ pub struct AwaitingAck {
 /// Caller and this leg hear each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bridged {
-    /// The far leg.
     pub far: LegId,
 }
 
-/// The owner of a mailbox hears its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Collecting")]
 pub struct VoicemailRetrieval {
-    /// The mailbox.
     pub mailbox: MailboxName,
-    /// Language of the words of the exchange.
     pub language: Language,
     /// The messages in the order in which they are heard.
     pub messages: Vec<RecordingId>,
@@ -205,7 +183,6 @@ pub struct VoicemailRetrieval {
     pub hears: Option<MailboxAudio>,
     /// How often the owner has not given an answer in a row.
     pub failed: u32,
-    /// The greeting being recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub greeting: GreetingKind,
     /// A new PIN that awaits confirmation.
@@ -219,7 +196,6 @@ pub struct VoicemailRetrieval {
     pub is_member: bool,
 }
 
-/// A step of somebody who hears messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CollectingStep")]
 pub enum RetrievalStep {
@@ -241,13 +217,11 @@ pub enum RetrievalStep {
     Asked,
     /// Speaks it, or has finished.
     Speaks(VoiceCapture),
-    /// Hears the options menu.
     Options,
     /// Enters or confirms a new PIN.
     NewPin,
 }
 
-/// Several parties hear each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conference {
     /// The legs of the parties, in the order in which they came.
@@ -349,7 +323,6 @@ pub struct ConferencePin {
     pub is_told: bool,
     /// When the PIN must have been typed.
     pub until: TimeMs,
-    /// Language of what the exchange says.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub language: Language,
     /// Only moderators have a PIN.
@@ -367,11 +340,9 @@ pub struct Pickup {
     pub replaces: Option<LegId>,
 }
 
-/// The caller is in a menu or flow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Guided")]
 pub struct Ivr {
-    /// How far the caller has come.
     pub run: ScriptRun,
     /// The prompt that the caller hears.
     pub sound: BlobId,
@@ -398,9 +369,7 @@ pub struct Ivr {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Hearing")]
 pub struct VoicemailPreview {
-    /// The agent.
     pub agent: AgentId,
-    /// The message.
     pub message: RecordingId,
     /// Since when it is played.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -410,15 +379,11 @@ pub struct VoicemailPreview {
     pub missing: Option<Language>,
 }
 
-/// The caller leaves a message in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Leaving")]
 pub struct VoicemailDeposit {
-    /// The mailbox.
     pub mailbox: MailboxName,
-    /// Language of the words of the exchange.
     pub language: Language,
-    /// How far the caller has come.
     pub step: DepositStep,
     /// The sound that the caller hears now.
     pub hears: Option<MailboxAudio>,
@@ -428,9 +393,7 @@ pub struct VoicemailDeposit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "LeavingStep")]
 pub enum DepositStep {
-    /// The caller hears the greeting.
     Greeted,
-    /// The caller speaks, or has finished.
     Speaks(VoiceCapture),
     /// The caller hears what has become of the message. Then the call ends.
     Told,
@@ -440,9 +403,7 @@ pub enum DepositStep {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Speaking")]
 pub struct VoiceCapture {
-    /// The sound.
     pub spoken: CallerRecording,
-    /// True once the caller has finished.
     pub is_done: bool,
     /// When the caller has to finish, or when the exchange waits for the second copy no longer.
     pub until: TimeMs,
@@ -452,7 +413,6 @@ pub struct VoiceCapture {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Offering")]
 pub struct CallbackOffer {
-    /// The agent.
     pub agent: AgentId,
     /// When the offer is missed.
     pub until: TimeMs,
@@ -461,26 +421,19 @@ pub struct CallbackOffer {
 /// The announcement of a parking slot to the parker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotAnnouncement {
-    /// The parker's leg.
     pub leg: LegId,
-    /// Its language.
     pub language: Language,
-    /// Its timeout.
     pub until: TimeMs,
 }
 
 /// A parking slot that is announced, and reserved until the transfer is completed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotReservation {
-    /// The slot.
     pub slot: String,
-    /// The language of the announcement.
     pub language: Language,
-    /// The timeout.
     pub until: TimeMs,
 }
 
-/// A party is parked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parked {
     /// The number of its place.
@@ -498,7 +451,6 @@ pub struct Parked {
 pub struct Originating {
     /// When the call ends if nobody answers.
     pub until: TimeMs,
-    /// The phones are asked to answer by themselves.
     pub auto_answer: bool,
     /// The number to be called, with its country code, if it is one outside.
     pub called: Option<E164>,
@@ -513,7 +465,6 @@ pub struct Originating {
     pub report: Option<FeatureCodeReport>,
 }
 
-/// The preview of a campaign task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Preview {
     /// When the task is skipped.
@@ -533,14 +484,12 @@ pub struct Outdial {
 pub struct AwaitingAgent {
     /// When it began.
     pub since: TimeMs,
-    /// The agent's phones are asked to auto-answer.
     pub auto_answer: bool,
 }
 
 /// The message and opt-out offer of an abandoned call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbandonMessage {
-    /// The current step.
     pub step: AbandonStep,
     /// The language of the system prompts.
     pub language: Language,
@@ -551,7 +500,6 @@ pub struct AbandonMessage {
     pub waiting_since: Option<TimeMs>,
 }
 
-/// A step of an [`AbandonMessage`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AbandonStep {
     /// The campaign's message plays, or else the system prompt.
@@ -566,7 +514,6 @@ pub enum AbandonStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Replaying")]
 pub struct RecordingPlayback {
-    /// The recording.
     pub recording: RecordingId,
     /// Where it was begun, or where the last key has led, ms.
     pub from_ms: u64,
@@ -576,7 +523,6 @@ pub struct RecordingPlayback {
     pub skips: u32,
 }
 
-/// Phones of the dialled party ring.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Ringing {
     /// When ringing times out: the caller gets 480, or the time of the ring group ends.
@@ -596,7 +542,6 @@ pub struct Ringing {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Saying")]
 pub struct TtsPreview {
-    /// The text.
     pub text: SpokenText,
 }
 
@@ -607,7 +552,6 @@ pub struct SpokenAnswer {
     pub into: String,
     /// The mailbox or queue that gets it, besides the call.
     pub owner: Option<RecordingOwner>,
-    /// The sound.
     pub speaking: VoiceCapture,
     /// The silence that ends it, ms.
     pub silence_ms: u64,
@@ -615,13 +559,10 @@ pub struct SpokenAnswer {
     pub room_ms: u64,
 }
 
-/// The caller is being told something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Telling")]
 pub struct FinalAnnouncement {
-    /// Language of the announcement.
     pub language: Language,
-    /// The announcement.
     pub what: Announcement,
     /// How the call ends then.
     pub ending: (Disposition, Cause),

@@ -16,16 +16,13 @@ use crate::ids::NodeId;
 use crate::operations::condition::NodeAlarm;
 use crate::time::TimeMs;
 
-/// A node as the log knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRow {
-    /// Its number.
     pub id: NodeId,
     /// Its present or last incarnation.
     pub incarnation: u64,
     /// Address of its API and cluster ports.
     pub address: IpAddr,
-    /// Version of its program.
     pub version: String,
     /// The feature level its program reads.
     pub level: u32,
@@ -73,7 +70,6 @@ impl NodeRow {
 /// A service address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressRow {
-    /// The IP address.
     pub address: IpAddr,
     /// Its holder; `None` while no node is up that may hold it.
     pub holder: Option<NodeId>,

@@ -71,12 +71,10 @@ impl ClockRow {
         self.unconfirmed_ms > 0
     }
 
-    /// The date of a stamp.
     pub fn date_of(&self, stamp_ms: u64) -> TimeMs {
         TimeMs(stamp_ms.saturating_add_signed(self.offset_ms))
     }
 
-    /// The stamp of a date.
     pub fn stamp_of(&self, date: TimeMs) -> u64 {
         date.0
             .saturating_add_signed(self.offset_ms.saturating_neg())

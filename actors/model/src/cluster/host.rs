@@ -19,7 +19,6 @@ use crate::time::TimeMs;
 pub struct HostReport {
     /// The networks of its interfaces, with its own address in each. Empty until the first report.
     pub networks: Vec<IpNet>,
-    /// The room on the disk of its data.
     pub disk: DiskStatus,
     /// The backups that were taken through this node.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -68,12 +67,10 @@ pub struct RetainedBackup {
     pub keep: u16,
 }
 
-/// An attempt to take a backup that failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedBackup {
     /// When, by the clock of its machine.
     pub at: TimeMs,
-    /// Why, in words.
     pub why: String,
 }
 
@@ -98,11 +95,9 @@ impl BackupStatus {
     }
 }
 
-/// The room on a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Disk")]
 pub enum DiskStatus {
-    /// Enough.
     #[default]
     Fine,
     /// Less than an operator would want; everything goes on.
@@ -111,7 +106,6 @@ pub enum DiskStatus {
     Full,
 }
 
-/// Why a node cannot have a service address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Bar")]
 pub enum AddressBarReason {
@@ -142,7 +136,6 @@ impl AddressBarReason {
         matches!(self, Self::LinkDown | Self::NoBgpSession | Self::HookFailed)
     }
 
-    /// The next step for an operator.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NotHere => "assign this address to a host, or remove it from the site file",

@@ -11,7 +11,6 @@ use crate::ids::ClientName;
 use crate::operations::restore_hold::RestoreHold;
 use crate::time::TimeMs;
 
-/// Key of the singletons.
 pub const META_KEY: &[u8] = b"floor";
 
 /// The feature level every log begins with.

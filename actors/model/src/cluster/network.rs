@@ -13,7 +13,6 @@ use super::address::NodeRow;
 use crate::ids::NodeId;
 use crate::site::{FailoverMode, Site};
 
-/// The planned group and the network of a service address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupMembership {
     /// The address that anchors the group's calls; `None` for that address itself.

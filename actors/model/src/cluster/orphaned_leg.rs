@@ -17,11 +17,9 @@ use crate::time::TimeMs;
 /// A leg whose far end is still to be told that the call is over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrphanedLegRow {
-    /// The leg.
     pub leg: LegId,
     /// Its call, which is over or goes on at another node.
     pub call: CallId,
-    /// The call's tenant.
     pub tenant: TenantId,
     /// Service address it was anchored on: its INVITE names it.
     pub address: IpAddr,

@@ -100,7 +100,6 @@ impl<'a> Placement<'a> {
         uneven.max_by_key(|(from, to)| (count(*from), Reverse(count(*to)), *from, Reverse(*to)))
     }
 
-    /// True if load balancing may move the address to `to`.
     pub fn may_rebalance(self, row: &AddressRow, to: NodeId) -> bool {
         self.nodes.get(&to).is_some_and(|node| {
             self.is_preferred(row, to) == self.is_in_preferred_zone(row)

@@ -34,7 +34,6 @@ pub fn is_valid_name(name: &str) -> bool {
     (1..=63).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
-/// The failback state of all service addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failbacks {
     /// Addresses outside their preferred zone, while a node there can hold them.
@@ -81,7 +80,6 @@ impl Failbacks {
 pub struct Failback {
     /// The node that must stay able to hold the address throughout the hold-down.
     pub node: NodeId,
-    /// Its incarnation.
     pub incarnation: u64,
     /// The configured hold-down; a change restarts the timer.
     pub hold_down_ms: u64,

@@ -15,7 +15,6 @@ use crate::pbx::follow_me::FollowMeChange;
 use crate::pbx::forwarding::ForwardRequest;
 use crate::time::TimeMs;
 
-/// What [`Action::Leg`] does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LegAction {
     /// Auto-answers the ringing phone.
@@ -31,9 +30,7 @@ pub enum LegAction {
 /// Actions of operators and agents. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Signs an agent in.
     SignIn {
-        /// The agent.
         agent: AgentId,
         /// Works here instead of at the site's extension.
         extension: Option<Extension>,
@@ -46,86 +43,63 @@ pub enum Action {
     UserEvent(Vec<(String, String)>),
     /// Signs an agent out; a live call goes on.
     SignOut {
-        /// The agent.
         agent: AgentId,
     },
-    /// Pauses an agent.
     Pause {
-        /// The agent.
         agent: AgentId,
-        /// Why.
         reason: String,
     },
     /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
     Ready {
-        /// The agent.
         agent: AgentId,
     },
-    /// Ends a call.
     Hangup {
-        /// The call.
         call: CallId,
     },
-    /// Starts or stops draining a node.
     Drain {
-        /// The node.
         node: NodeId,
-        /// True to start.
         on: bool,
     },
     /// Forgets a node that is down, after it has left the group.
     Forget {
-        /// The node.
         node: NodeId,
     },
     /// Gives a waiting caller a score beside the queue's weight and the wait.
     Prioritize {
-        /// The call.
         call: CallId,
         /// The score; the highest possible when it is higher.
         weight: i64,
     },
     /// Lets a waiting caller wait for one agent, for as long as the queue grants.
     Prefer {
-        /// The call.
         call: CallId,
-        /// The agent.
         agent: AgentId,
     },
     /// Sets variables of a call; an empty value removes one.
     SetData {
-        /// The call.
         call: CallId,
-        /// The variables.
         data: Variables,
     },
     /// Starts manual wrap-up, at once or after the agent's call.
     StartWrapUp {
-        /// The agent.
         agent: AgentId,
     },
     /// Ends a queued call's wait for a routing application.
     Distribute {
-        /// The call.
         call: CallId,
     },
-    /// Lengthens the wrap-up an agent is in.
     ExtendWrapUp {
-        /// The agent.
         agent: AgentId,
-        /// By this, ms.
         by_ms: u64,
     },
     /// Opens or closes hours for a while, whatever the times say.
     Override {
-        /// The hours.
         hours: HoursName,
         /// Open or closed; `None` lets the times hold again.
         open: Option<bool>,
         /// From then on the times hold again.
         until: TimeMs,
     },
-    /// Takes a callback back.
     Withdraw {
         /// The callback, by the call that took it.
         callback: CallId,
@@ -137,37 +111,26 @@ pub enum Action {
     },
     /// Takes a trunk out of use for calls that go out, or back into use.
     UseTrunk {
-        /// The trunk.
         trunk: TrunkName,
         /// True to use it again.
         on: bool,
     },
-    /// Says where an extension forwards its calls.
     Forward {
-        /// The extension.
         extension: Extension,
-        /// The change.
         wish: ForwardRequest,
     },
-    /// Lets the phones of an extension ring, or not.
     DoNotDisturb {
-        /// The extension.
         extension: Extension,
-        /// True if they are not to ring.
         on: bool,
     },
-    /// Passes on a party of a talk.
     Transfer {
-        /// The call.
         call: CallId,
         /// The number that the party is passed on to.
         to: String,
         /// The extension that passes it on; `None` = the called party rather than the caller.
         by: Option<Extension>,
     },
-    /// Parks a party of a talk.
     Park {
-        /// The call.
         call: CallId,
         /// The parking place; `None` = the first that is free.
         place: Option<String>,
@@ -176,7 +139,6 @@ pub enum Action {
     },
     /// Asks a third party before a party of a talk is passed on to it.
     Consult {
-        /// The call.
         call: CallId,
         /// The number of the party to be asked.
         to: String,
@@ -185,21 +147,17 @@ pub enum Action {
     },
     /// Passes a party on to the one that was asked, or that still rings.
     Complete {
-        /// The call.
         call: CallId,
     },
     /// Ends the question: the party that asks talks with the one on hold again.
     Reconnect {
-        /// The call.
         call: CallId,
     },
     /// Lets a supervisor listen to a talk, or take part in another way than before.
     Listen {
-        /// The call.
         call: CallId,
         /// The extension of the supervisor's phone.
         at: Extension,
-        /// How far the supervisor takes part.
         mode: MonitorMode,
         /// The only leg that hears a whisper; `None` follows the agent.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -207,7 +165,6 @@ pub enum Action {
     },
     /// Lets more than two parties talk.
     Join {
-        /// The call.
         call: CallId,
         /// The number of a party that is called and added; `None` = the one that is asked now.
         to: Option<String>,
@@ -217,37 +174,30 @@ pub enum Action {
     },
     /// Begins or resumes the recording of a talk, or pauses it.
     Record {
-        /// The call.
         call: CallId,
         /// True to record, false to pause.
         on: bool,
     },
     /// Lets the phones that ring for a call answer by themselves.
     Answer {
-        /// The call.
         call: CallId,
         /// The agent whose phones they are; `None` = those that ring first.
         agent: Option<AgentId>,
     },
-    /// Lets the phones that ring for a call decline it.
     Decline {
-        /// The call.
         call: CallId,
         /// The agent whose phones they are; `None` = those that ring first.
         agent: Option<AgentId>,
     },
     /// Puts those on hold with whom a party talks, or lets them talk on.
     Hold {
-        /// The call.
         call: CallId,
-        /// True to hold.
         on: bool,
         /// The agent who does it; `None` = the called party rather than the caller.
         agent: Option<AgentId>,
     },
     /// Asks the party with whom somebody talks for secret digits.
     AskForSecret {
-        /// The call.
         call: CallId,
         /// Which ones, by their name in the site; `None` = the only ones.
         secret: Option<String>,
@@ -256,18 +206,13 @@ pub enum Action {
     },
     /// Hangs up the phone of an agent: the others may go on.
     Leave {
-        /// The call.
         call: CallId,
-        /// The agent.
         agent: AgentId,
     },
     /// Third-party call control of one leg.
     Leg {
-        /// The call.
         call: CallId,
-        /// The leg.
         leg: LegId,
-        /// The operation.
         action: LegAction,
         /// The agent whose leg it must be, if an agent gave the command.
         agent: Option<AgentId>,
@@ -276,7 +221,6 @@ pub enum Action {
     Connect {
         /// The held call.
         call: CallId,
-        /// The consult call.
         consult: CallId,
         /// The transferor, who is a party of both.
         by: Extension,
@@ -298,7 +242,6 @@ pub enum Action {
         call: CallId,
         /// The agent whose talk it was; `None` = somebody else writes.
         agent: Option<AgentId>,
-        /// The note.
         text: String,
     },
     /// Says how the customer has answered the offer on the card, in the place of the answer that is there.
@@ -307,7 +250,6 @@ pub enum Action {
         call: CallId,
         /// The agent whose talk it was; `None` = somebody else writes.
         agent: Option<AgentId>,
-        /// The answer.
         result: OfferResult,
     },
     /// Says which way a talk took through a script, in the place of the way that is there.
@@ -323,49 +265,34 @@ pub enum Action {
     },
     /// Ends the wrap-up of an agent. A pause that was to follow begins.
     EndWrapUp {
-        /// The agent.
         agent: AgentId,
     },
     /// An agent calls for a supervisor.
     Help {
-        /// The agent.
         agent: AgentId,
         /// A sentence about the reason; may be empty.
         text: String,
     },
     /// Somebody looks after an agent who has called for help.
     HelpSeen {
-        /// The agent.
         agent: AgentId,
     },
-    /// Sends an agent a message.
     Message {
-        /// The agent.
         agent: AgentId,
-        /// The message.
         text: String,
     },
-    /// Changes the Follow Me settings of an extension.
     FollowMe {
-        /// The extension.
         extension: Extension,
-        /// The change.
         change: FollowMeChange,
     },
-    /// Sends a caller to another destination.
     Redirect {
-        /// The call.
         call: CallId,
-        /// The destination.
         to: String,
     },
-    /// Sends DTMF.
     SendDtmf {
-        /// The call.
         call: CallId,
         /// The leg; `None` = the remote party's.
         leg: Option<LegId>,
-        /// The digits.
         sequence: DtmfSequence,
         /// The agent who must be talking with that party, if an agent gave the command.
         agent: Option<AgentId>,
@@ -381,7 +308,6 @@ pub struct Dial {
     pub to: String,
     /// The same with its country code, when it leads out of the exchange.
     pub called: Option<E164>,
-    /// Asks the phones of the extension to answer by themselves.
     pub auto_answer: bool,
     /// Nobody is called, but this recording is played to the extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -389,7 +315,6 @@ pub struct Dial {
     /// Nobody is called, but this text is spoken to the extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
-    /// The initial call data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
     /// Caller ID, order and timeout.
@@ -398,7 +323,6 @@ pub struct Dial {
 }
 
 impl Dial {
-    /// A plain call from `extension` to `to`.
     pub fn new(extension: Extension, to: String) -> Self {
         Self {
             extension,
@@ -425,7 +349,6 @@ pub enum RecordingChange {
     },
     /// Keeps it until further notice, however old it gets; or lets it go.
     Hold(bool),
-    /// Deletes it.
     Remove,
 }
 
@@ -433,9 +356,7 @@ pub enum RecordingChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MessageChange")]
 pub enum VoicemailChange {
-    /// Deletes it.
     Remove,
-    /// Somebody has heard it.
     Heard,
     /// Puts it into another mailbox, as a new one.
     PassOn(MailboxName),

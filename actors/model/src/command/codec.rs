@@ -19,7 +19,6 @@ enum Frequent<'a> {
     },
 }
 
-/// Encodes a command for a proposal.
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
         Command::Register(register)
@@ -34,7 +33,6 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     }
 }
 
-/// Encodes the command for a step of the cluster clock.
 pub fn encode_step(step: ClockStep) -> Vec<u8> {
     encode_command(&Command::ClockStep(step))
 }
@@ -87,7 +85,6 @@ pub fn encode_reply(reply: &Reply) -> Vec<u8> {
     }
 }
 
-/// Decodes a reply.
 pub fn decode_reply(bytes: &[u8]) -> Option<Reply> {
     crate::encoding::decode(bytes).ok()
 }

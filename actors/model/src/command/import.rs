@@ -6,13 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::crm::{PastContact, Profile, RecordContent, RejectedRow};
 
-/// Something that is noted about a periodic copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CopyNote")]
 pub enum SyncUpdate {
     /// Somebody wants it now.
     Wanted,
-    /// It came to nothing, for this reason.
     Failed(String),
 }
 
@@ -27,7 +25,6 @@ pub struct ImportBatch {
     pub count: u64,
     /// Begins the import anew; only with `offset` 0.
     pub restart: bool,
-    /// No rows follow.
     pub last: bool,
     /// The customers. One that exists is changed, one that is equal left alone.
     pub rows: Vec<Profile>,

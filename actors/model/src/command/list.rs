@@ -11,9 +11,7 @@ use crate::time::TimeMs;
 /// Leads for a list, which is created if necessary.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadBatch {
-    /// The campaign.
     pub campaign: CampaignName,
-    /// The list's name.
     pub list: String,
     /// Applied to the list before any lead is added.
     pub settings: ListSettings,
@@ -28,7 +26,6 @@ pub struct LeadBatch {
 }
 
 impl LeadBatch {
-    /// A batch without options.
     pub fn new(campaign: CampaignName, list: &str, leads: Vec<NewLead>) -> Self {
         Self {
             campaign,
@@ -63,7 +60,6 @@ impl From<NewTask> for NewLead {
     }
 }
 
-/// What an import does with a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeadAction {
     /// Adds an open lead, unless the campaign knows the person.
@@ -79,33 +75,24 @@ pub enum LeadAction {
 /// Changes of a list's settings; `None` keeps the value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListSettings {
-    /// Pauses or resumes it.
     pub is_paused: Option<bool>,
-    /// Its priority.
     pub priority: Option<i32>,
-    /// Its expiry.
     pub expiry: Option<ListExpiry>,
 }
 
-/// When a list expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListExpiry {
-    /// It does not.
     Never,
     /// With this command.
     Now,
-    /// At this time.
     At(TimeMs),
 }
 
-/// An operation on an existing list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListChange {
-    /// Changes its settings.
     Set(ListSettings),
     /// Reopens the selected leads.
     Recycle(RecycleFilter),
-    /// Deletes it.
     Delete,
 }
 

@@ -15,13 +15,11 @@ use crate::ivr::flow::bot::{BotReport, BotStatus};
 use crate::ivr::speech::DtmfDigit;
 use crate::srtp::MediaKind;
 
-/// An observation made a while before it was proposed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Late")]
 pub struct DelayedObservation {
     /// How long before, in milliseconds by the clock of the node that made it.
     pub age_ms: u64,
-    /// The observation.
     pub observation: Observation,
 }
 
@@ -30,13 +28,10 @@ pub struct DelayedObservation {
 pub enum Observation {
     /// The far end answered (out), or everything is ready for our 200 (in).
     LegAnswered {
-        /// The leg.
         leg: LegId,
-        /// SIP Call-ID.
         sip_call_id: String,
         /// Contact URI of the far end.
         remote: Option<String>,
-        /// Agreed codec.
         codec: Codec,
         /// The exported dialog.
         #[serde(with = "crate::encoding::bytes")]
@@ -45,13 +40,9 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         is_secure: bool,
     },
-    /// The leg is over.
     LegEnded {
-        /// The leg.
         leg: LegId,
-        /// SIP Call-ID.
         sip_call_id: String,
-        /// Why.
         cause: Cause,
         /// Numbers to which a phone that did not answer sends the call, best first.
         forward: Vec<String>,
@@ -64,9 +55,7 @@ pub enum Observation {
     },
     /// The far end put us on hold or took us back; the dialog changed.
     LegHeld {
-        /// The leg.
         leg: LegId,
-        /// Whether it is held now.
         held: bool,
         /// The codec agreed now; `None` if it is the same as before.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -78,31 +67,24 @@ pub enum Observation {
     /// The confirmation tone of a feature code, or the announcement that ends a call, has been
     /// played.
     Confirmed {
-        /// The leg.
         leg: LegId,
     },
     /// The far end pressed a key that means something where the call is.
     KeyPressed {
-        /// The leg.
         leg: LegId,
-        /// The key.
         key: DtmfDigit,
     },
     /// The far end of an outgoing leg has said nothing at all for as long as its trunk
     /// allows.
     LegSilent {
-        /// The leg.
         leg: LegId,
         /// The address that did not take the call, if its host has others that this call has not
         /// tried.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         other_than: Option<SocketAddr>,
     },
-    /// Answering-machine detection has a result.
     Amd {
-        /// The callee's leg.
         leg: LegId,
-        /// The result.
         result: crate::amd::AmdResult,
     },
     /// The agent has heard the announcement: from now on agent and caller hear each other.
@@ -112,7 +94,6 @@ pub enum Observation {
     },
     /// The far end passes on the party it talks with (REFER).
     Referred {
-        /// The leg.
         leg: LegId,
         /// Number of the request within the leg.
         request: u32,
@@ -125,67 +106,52 @@ pub enum Observation {
     /// The far end has dialled something during a talk: a feature code, or the number of a party that
     /// it wants to ask.
     Dialled {
-        /// The leg.
         leg: LegId,
         /// The digits. A number is written as the site writes it; an empty one is given up.
         digits: String,
     },
     /// The far end has typed the PIN of a conference room, or another one. The keys are not committed.
     PinTyped {
-        /// The leg.
         leg: LegId,
-        /// It was the right one.
         is_right: bool,
     },
     /// The caller has answered a prompt of a menu or flow, or has let it pass.
     MenuAnswered {
-        /// The leg.
         leg: LegId,
         /// Number of the prompt. An answer to an earlier one changes nothing.
         prompt: u32,
-        /// The answer.
         answer: MenuAnswer,
     },
     /// The caller has typed a part of the digits that answer a question of a flow. Secret ones are not
     /// committed.
     DigitsTyped {
-        /// The leg.
         leg: LegId,
-        /// Number of the prompt.
         prompt: u32,
         /// The digits so far.
         digits: String,
     },
     /// Something that the caller has spoken is on the disks of two nodes, or could not get there.
     SoundKept {
-        /// The leg.
         leg: LegId,
-        /// The sound.
         recording: RecordingId,
         /// Two nodes have it, or as many as there are.
         is_safe: bool,
-        /// There is nothing but silence in it.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         is_silent: bool,
     },
     /// From the next answer or change on, the sound travels in this way.
     LegMedia {
-        /// The leg.
         leg: LegId,
-        /// The way.
         media: MediaKind,
     },
     /// Something has come from a caller who has proved nothing: sound, a key, or a report about our sound. Or the ACK of
     /// our answer has come from a caller who is known by an address alone.
     LegHeard {
-        /// The leg.
         leg: LegId,
     },
     /// A message, greeting or recording was to be played, and no node that is up has its sound.
     SoundMissing {
-        /// The leg.
         leg: LegId,
-        /// The id of the sound.
         sound: RecordingId,
         /// No node of the exchange has it any more. Otherwise those that have it are only off.
         is_lost: bool,
@@ -196,7 +162,6 @@ pub enum Observation {
         leg: LegId,
         /// The prompt number of the bot step.
         prompt: u32,
-        /// The news.
         report: BotReport,
     },
     /// The owner holds the caller's INVITE, and will not reject it for a late commit.
@@ -208,31 +173,22 @@ pub enum Observation {
     Carrier {
         /// The trunk leg.
         leg: LegId,
-        /// The response.
         response: CarrierResponse,
     },
-    /// The owner of a voicemail box has entered a new PIN.
     NewPin {
-        /// The leg.
         leg: LegId,
-        /// The prompt number.
         prompt: u32,
-        /// The PIN.
         hash: crate::security::user::PinHash,
     },
-    /// The far end has entered a conference room's moderator PIN.
     ModeratorPinTyped {
-        /// The leg.
         leg: LegId,
     },
     /// The caller has hung up in a queue or IVR. It precedes `LegEnded`.
     HungUpDuring {
         /// The caller's leg.
         leg: LegId,
-        /// What it was hearing.
         prompt: HangupPrompt,
     },
-    /// The RTP engine has started to play the abandon message.
     AbandonMessageStarted {
         /// The callee's leg.
         leg: LegId,
@@ -241,7 +197,6 @@ pub enum Observation {
     },
     /// A phone's dialog did not survive a failover. `LegAnswered` reports its replacement.
     DialogLost {
-        /// The leg.
         leg: LegId,
     },
 }
@@ -259,7 +214,6 @@ impl Observation {
         }
     }
 
-    /// The leg on which it was made.
     pub fn leg(&self) -> LegId {
         match self {
             Self::LegAnswered { leg, .. }

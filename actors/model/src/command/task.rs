@@ -14,7 +14,6 @@ use crate::time::TimeMs;
 pub enum TaskChange {
     /// An agent takes the next task: the phone of the agent rings, and then the customer is called.
     Next {
-        /// The agent.
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
@@ -25,7 +24,6 @@ pub enum TaskChange {
     Pace(PacingPlan),
     /// Reports the service level of a campaign's queue, for blending.
     Blend {
-        /// The campaign.
         campaign: CampaignName,
         /// The service level; `None` without callers.
         sl_permille: Option<u64>,
@@ -36,51 +34,37 @@ pub enum TaskChange {
     List(TaskBatch),
     /// Ends a task. If an agent is calling, no further call follows that one.
     Drop {
-        /// The task.
         task: TaskId,
         /// The reason; may be empty.
         why: String,
     },
     /// Notes when the customer wants to be called again.
     Again {
-        /// The task.
         task: TaskId,
-        /// The time.
         at: TimeMs,
         /// The agent who will call then, if others should not.
         agent: Option<AgentId>,
     },
-    /// Stops a campaign for a while, or resumes it.
     Pause {
-        /// The campaign.
         campaign: CampaignName,
-        /// True to stop it.
         on: bool,
     },
     /// Nobody dials these numbers for campaigns any more.
     OptOut(Vec<NewOptOut>),
-    /// Adds numbers to a client's DNC list.
     ClientOptOut {
-        /// The client.
         client: ClientName,
-        /// The new entries.
         entries: Vec<NewOptOut>,
     },
-    /// Removes a number from a client's DNC list.
     ClientOptIn {
-        /// The client.
         client: ClientName,
-        /// The number.
         number: E164,
     },
     /// A number may be dialled for campaigns again.
     OptIn {
-        /// The number.
         number: E164,
     },
     /// Like [`TaskChange::Next`], but the agent reads the screen pop first, and then dials or skips.
     Preview {
-        /// The agent.
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
@@ -90,22 +74,16 @@ pub enum TaskChange {
     },
     /// Starts the due tasks of an agentless campaign, within its limits.
     Agentless(CampaignName),
-    /// Reports a conversion that happened outside the call.
     Convert {
-        /// The task.
         task: TaskId,
         /// False withdraws the report.
         converted: bool,
     },
     /// Loads leads into a list.
     Import(LeadBatch),
-    /// Changes, recycles or deletes a list.
     ChangeList {
-        /// Its campaign.
         campaign: CampaignName,
-        /// The list.
         list: ListId,
-        /// The operation.
         change: ListChange,
     },
 }
@@ -114,7 +92,6 @@ pub enum TaskChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Pace")]
 pub struct PacingPlan {
-    /// The campaign.
     pub campaign: CampaignName,
     /// Its latest call, as the pacer saw it. A plan made from an older state is refused.
     pub after: Option<CallId>,
@@ -124,10 +101,8 @@ pub struct PacingPlan {
     pub reserved: Vec<AgentId>,
 }
 
-/// Some customers who are to be called for a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskBatch {
-    /// The campaign.
     pub campaign: CampaignName,
     /// The tasks, at most [`crate::limits::TASKS_PER_COMMAND`].
     pub tasks: Vec<NewTask>,
@@ -142,7 +117,6 @@ pub struct TaskBatch {
 /// The wish that a number is not dialled for campaigns any more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewOptOut {
-    /// The number.
     pub number: E164,
     /// The reason; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -152,21 +126,15 @@ pub struct NewOptOut {
     pub call: Option<CallId>,
 }
 
-/// The answer to a [`TaskChange`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskReply {
-    /// The task is there.
     Made {
-        /// Its id.
         task: TaskId,
-        /// False if it was there before.
         is_new: bool,
     },
     /// The agent's phone rings, and the customer is called next.
     Begun {
-        /// The task.
         task: TaskId,
-        /// The call.
         call: CallId,
     },
     /// Customers were put on a list.
@@ -181,6 +149,5 @@ pub enum TaskReply {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         reached: u64,
     },
-    /// Leads were loaded.
     Imported(Box<LeadsImported>),
 }

@@ -11,15 +11,12 @@ use crate::outbound::task::NewTask;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkEnd")]
 pub struct WrapUpSubmission {
-    /// The call.
     pub call: CallId,
     /// The agent whose talk it was; `None` = somebody else writes about the whole call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The outcome.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,
-    /// The note on the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: Option<String>,
     /// The customer's answer to the offer on the card.

@@ -13,7 +13,6 @@ use crate::ids::{
 use crate::limits;
 use crate::time::TimeMs;
 
-/// What becomes of an inbound message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Routing")]
 pub enum InboundRouting {
@@ -44,17 +43,14 @@ impl InboundRouting {
     }
 }
 
-/// A message from an external party.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Inbound")]
 pub struct InboundMessage {
     /// The receiving account. A fax needs no configured account if `queue` is set.
     pub account: AccountId,
-    /// The sender.
     pub from: ConversationParty,
     /// The subject of a new conversation.
     pub subject: String,
-    /// The body.
     pub content: MessageContent,
     /// The source's id, unique per account and sender. A repeated id stores only the cursor.
     pub dedup: Option<String>,
@@ -69,7 +65,6 @@ pub struct InboundMessage {
     /// The priority of a new conversation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub priority: i64,
-    /// Whether an agent gets it.
     pub routing: InboundRouting,
     /// If it opens a new conversation, the account's auto-reply is queued in the same commit.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -80,13 +75,9 @@ pub struct InboundMessage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Outbound")]
 pub struct OutboundMessage {
-    /// The sending account.
     pub account: AccountId,
-    /// The recipient.
     pub to: ConversationParty,
-    /// The subject.
     pub subject: String,
-    /// The body.
     pub content: MessageContent,
     /// Its origin. A reply is routed to that agent first.
     pub sender: MessageSender,
@@ -94,16 +85,13 @@ pub struct OutboundMessage {
     pub dedup: Option<String>,
     /// The customer, if not the one with this address.
     pub customer: Option<CustomerId>,
-    /// The case to link.
     pub case: Option<CaseId>,
-    /// The campaign that sends it.
     pub campaign: Option<CampaignName>,
     /// The queue of a new conversation, instead of the account's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
 }
 
-/// The result of an attempt to send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SendResult {
     /// Accepted, with the provider's id of each part. Receipts and threading keys may name them.
@@ -112,7 +100,6 @@ pub enum SendResult {
     Retry {
         /// The backoff.
         after_ms: u64,
-        /// The reason.
         error: String,
     },
     /// Rejected permanently.
@@ -123,7 +110,6 @@ pub enum SendResult {
     Released {
         /// The backoff.
         after_ms: u64,
-        /// The reason.
         error: String,
     },
 }
@@ -139,18 +125,13 @@ impl SendResult {
     }
 }
 
-/// An operation on one conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConversationAction {
-    /// Accepts the offer.
     Accept,
-    /// Declines the offer.
     Decline,
     /// Adds a reply or an internal note.
     Send {
-        /// Its origin.
         sender: MessageSender,
-        /// Its body.
         content: MessageContent,
         /// An idempotency key.
         dedup: Option<String>,
@@ -161,18 +142,13 @@ pub enum ConversationAction {
     ToQueue(QueueName),
     /// Assigns it to an agent, reopening it if necessary.
     ToAgent(AgentId),
-    /// Links a customer or a case.
     Link {
-        /// The customer.
         customer: Option<CustomerId>,
-        /// The case.
         case: Option<CaseId>,
     },
     /// Replaces the answers to the named agent script; none deletes them.
     Script(String, Vec<String>),
-    /// Closes it.
     Close {
-        /// The outcome.
         outcome: Option<String>,
         /// The note for the timeline.
         note: String,
@@ -206,7 +182,6 @@ pub enum ConversationAction {
     Assign(AgentId),
     /// Moves its messages to this conversation, and closes it.
     Merge(InteractionId),
-    /// Closes it as spam.
     Spam,
 }
 
@@ -220,31 +195,24 @@ pub enum Participant {
     Visitor(InteractionId),
 }
 
-/// A change of conversations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConversationChange {
     /// Stores an inbound message.
     Receive(InboundMessage),
     /// Queues an outbound message.
     Start(OutboundMessage),
-    /// Operates on one conversation.
     Act {
-        /// The conversation.
         id: InteractionId,
         /// The acting agent, who must hold it; `None` for supervisors and channels.
         agent: Option<AgentId>,
-        /// The operation.
         action: ConversationAction,
     },
     /// Records parts of an SMS, an opt-out or an opt-in.
     Sms(super::sms::SmsChange),
-    /// Sets an account's cursor.
     Cursor(AccountId, String),
     /// Sets a mailbox's import state, if its revision is the next one.
     MailImport(AccountId, Box<super::MailImport>),
-    /// Claims the messages that are due.
     Claim {
-        /// The account.
         account: AccountId,
         /// The batch size.
         max: u32,
@@ -253,24 +221,19 @@ pub enum ConversationChange {
         /// The receiver deduplicates, so a message with an expired lease is claimed again instead of becoming unknown.
         resend: bool,
     },
-    /// Records the result of an attempt by this account.
     Settle(AccountId, MessageId, SendResult),
     /// Records that an e-mail was accepted under these ids, except for some recipients.
     Rejected(AccountId, MessageId, Vec<String>, Vec<FailedRecipient>),
     /// Records the bounces of an e-mail with several recipients.
     Bounced(AccountId, MessageId, Vec<FailedRecipient>),
-    /// Records a delivery receipt.
     Receipt {
-        /// The account.
         account: AccountId,
         /// The provider's id.
         part: String,
-        /// Why it was not delivered.
         error: Option<String>,
     },
     /// Stores a piece of an attachment in rows. Offset 0 mints its id.
     Upload {
-        /// The file.
         file: Attachment,
         /// Its conversation, if already known.
         conversation: Option<InteractionId>,
@@ -411,7 +374,6 @@ fn check_keys<'k>(count: usize, keys: impl Iterator<Item = &'k String>) -> Resul
     ])
 }
 
-/// The reply to a [`ConversationChange`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationReply {
     /// The log index of the change.
@@ -420,13 +382,10 @@ pub struct ConversationReply {
     pub message: MessageId,
     /// It had been stored before.
     pub duplicate: bool,
-    /// The claimed messages.
     pub claimed: Vec<MessageId>,
-    /// The uploaded attachment.
     pub attachment: AttachmentId,
 }
 
-/// The subject of a wake-up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WakeTopic {
     /// A conversation or one of its messages.

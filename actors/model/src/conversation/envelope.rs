@@ -8,13 +8,11 @@ use crate::site::PrivacyLevel;
 /// The addressing of an e-mail or draft. It is empty on other channels, and for automatic messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailEnvelope {
-    /// The sender's address.
     pub from: String,
     /// The display name of an inbound message, as claimed.
     pub from_name: String,
     /// `To`. A reply without it goes to the customer.
     pub to: Vec<String>,
-    /// `Cc`.
     pub cc: Vec<String>,
     /// It is inbound, from a participant other than the customer.
     pub is_third_party: bool,
@@ -63,7 +61,6 @@ impl MailEnvelope {
 /// A recipient who was rejected, or whose copy bounced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedRecipient {
-    /// The address.
     pub address: String,
     /// The server's response.
     pub error: String,

@@ -8,7 +8,6 @@ use crate::acd::waiting_line::WaitingLine;
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::time::TimeMs;
 
-/// The indexes of open conversations.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ConversationIndex {
     /// The ACD pools of each channel in use.

@@ -11,7 +11,6 @@ pub const EXPIRY: &[u8] = b"r";
 /// Attachments without a conversation, oldest first.
 pub const UPLOADS: &[u8] = b"u";
 
-/// The kinds of external id that lead to a message.
 #[derive(Clone, Copy)]
 pub enum AliasKind {
     /// The party's address alone.
@@ -67,7 +66,6 @@ pub fn attachments_of(id: InteractionId) -> Vec<u8> {
     [b"f".as_slice(), &id.0.to_be_bytes()].concat()
 }
 
-/// The index entry of an attachment.
 pub fn attachment_entry(conversation: Option<InteractionId>, id: AttachmentId) -> Vec<u8> {
     [
         conversation.map_or_else(|| UPLOADS.to_vec(), attachments_of),

@@ -17,7 +17,6 @@ const UNSUBSCRIBE_NOTICES: [&str; 2] = [
     "Apple Mail sent this email to unsubscribe from the message",
 ];
 
-/// The answer to a survey.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SurveyAnswer {
     pub score: u8,

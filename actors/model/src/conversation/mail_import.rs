@@ -28,13 +28,11 @@ impl MailPass {
         }
     }
 
-    /// True at the end of its range.
     pub fn is_done(&self) -> bool {
         self.position >= self.end
     }
 }
 
-/// The import state of a mailbox.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailImport {
     /// Rises by one with every commit, which fences a connector that has been replaced.

@@ -62,7 +62,6 @@ impl AccountId {
         Self::from(format!("{}:{name}", medium.as_str()))
     }
 
-    /// Its channel.
     pub fn medium(&self) -> Medium {
         self.as_str()
             .split(':')

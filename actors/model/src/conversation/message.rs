@@ -16,14 +16,12 @@ use crate::time::TimeMs;
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct MessageId {
-    /// Its conversation.
     pub conversation: InteractionId,
     /// Its sequence number there, from 1.
     pub seq: u32,
 }
 
 impl MessageId {
-    /// Parses the printed form.
     pub fn parse(text: &str) -> Option<Self> {
         let (conversation, seq) = text.split_once('.')?;
         Some(Self {
@@ -39,23 +37,18 @@ impl fmt::Display for MessageId {
     }
 }
 
-/// An uploaded file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
-    /// Its id.
     pub id: AttachmentId,
     /// The file name, as the sender gave it.
     pub name: String,
     /// The media type, as the sender gave it.
     pub media_type: String,
-    /// Its size.
     pub bytes: u64,
 }
 
-/// The stored state of an attachment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachmentRow {
-    /// The file.
     pub file: Attachment,
     /// Bytes uploaded so far.
     pub stored: u64,
@@ -73,16 +66,13 @@ pub struct AttachmentRow {
 /// The content of an attachment that is stored outside the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachmentFile {
-    /// The attachment.
     pub id: AttachmentId,
-    /// Its size.
     pub bytes: u64,
     /// BLAKE3 of the content.
     pub hash: BlobId,
 }
 
 impl AttachmentRow {
-    /// The file with its content, if it has one.
     pub fn content_file(&self) -> Option<AttachmentFile> {
         self.hash.map(|hash| self.file.content_file(hash))
     }
@@ -97,7 +87,6 @@ impl Attachment {
     /// The file name of an e-mail as it was received.
     pub const ORIGINAL: &'static str = "original.eml";
 
-    /// Its file, given the hash of the content.
     pub fn content_file(&self, hash: BlobId) -> AttachmentFile {
         AttachmentFile {
             id: self.id,
@@ -115,7 +104,6 @@ impl AttachmentFile {
             .content_file()
     }
 
-    /// True if this is its content.
     pub fn matches(&self, content: &[u8]) -> bool {
         *blake3::hash(content).as_bytes() == self.hash.0
     }
@@ -148,7 +136,6 @@ impl MessageContent {
     /// Marks a notification about a customer to somebody else. No other message joins its conversation.
     pub const THIRD_PARTY_HEADER: &'static str = "third-party";
 
-    /// A plain-text body.
     pub fn text(text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -226,7 +213,6 @@ pub(super) fn check_sizes(sizes: &[(&str, usize, usize)]) -> Result<(), String> 
     }
 }
 
-/// The origin of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Sender")]
 pub enum MessageSender {
@@ -242,7 +228,6 @@ pub enum MessageSender {
 }
 
 impl MessageSender {
-    /// Its name in the API.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Customer => "customer",
@@ -285,18 +270,13 @@ named_enum! {
     }
 }
 
-/// A stored message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Its id.
     pub id: MessageId,
     /// When it was committed.
     pub at: TimeMs,
-    /// Its origin.
     pub sender: MessageSender,
-    /// Its body.
     pub content: MessageContent,
-    /// Its delivery status.
     pub status: MessageStatus,
     /// Why it was set aside, or why the last attempt failed.
     pub error: Option<String>,

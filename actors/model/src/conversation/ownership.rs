@@ -13,7 +13,6 @@ use crate::time::TimeMs;
 /// The agent who is responsible for a conversation, whether signed in or not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationOwner {
-    /// The agent.
     pub agent: AgentId,
     /// The custody of that ID, so that a successor inherits nothing.
     pub custody: u64,
@@ -43,9 +42,7 @@ pub struct ConversationCounts {
     pub queues: BTreeSet<QueueName>,
     /// Its latest queue entry does not count: it was a return to one of them, or was retracted.
     pub is_revisit: bool,
-    /// An agent has accepted it.
     pub is_accepted: bool,
-    /// It counts as handled.
     pub is_handled: bool,
     /// The interval and subjects that count its outcome. Not a `TimeMs`, because intervals ignore clock steps.
     pub outcome: Option<(u64, Vec<Subject>)>,
@@ -60,7 +57,6 @@ pub struct ConversationCounts {
 }
 
 impl ConversationRow {
-    /// Its owner's ID.
     pub fn owner_id(&self) -> Option<&AgentId> {
         self.owner.as_ref().map(|owner| &owner.agent)
     }
@@ -83,7 +79,6 @@ impl ConversationRow {
         )
     }
 
-    /// The end of its snooze.
     pub fn snoozed_until(&self) -> Option<TimeMs> {
         let ConversationPhase::Snoozed(until) = self.phase else {
             return None;

@@ -11,7 +11,6 @@ use crate::limits;
 use crate::ports::RowsRead;
 use crate::site::{EmailSpec, Site};
 
-/// How the sender of an inbound message relates to a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SenderRole {
     Customer,
@@ -24,7 +23,6 @@ impl ConversationRow {
         is_same_address(address, &self.party.address) || self.has_merged_address(address)
     }
 
-    /// True if the customer is among the recipients.
     pub fn is_customer_in(&self, envelope: &MailEnvelope) -> bool {
         envelope
             .recipients()

@@ -63,7 +63,6 @@ pub fn latest(
     )
 }
 
-/// The message that an alias leads to.
 pub fn resolve_alias(rows: &(impl RowsRead + ?Sized), alias: &[u8]) -> Option<MessageId> {
     decode_row(&rows.get(Table::ConversationIndex, alias)?)
 }
@@ -83,7 +82,6 @@ pub fn is_indexing_emails(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) ->
         .is_some()
 }
 
-/// One message.
 pub fn message(rows: &(impl RowsRead + ?Sized), id: MessageId) -> Option<Message> {
     decode_row(&rows.get(Table::ConversationMessage, &keys::message_key(id))?)
 }
@@ -165,7 +163,6 @@ pub fn draft(rows: &(impl RowsRead + ?Sized), id: InteractionId) -> Option<Messa
     decode_row(&rows.get(Table::ConversationDraft, &id.0.to_be_bytes())?)
 }
 
-/// An attachment's metadata.
 pub fn attachment(rows: &(impl RowsRead + ?Sized), id: AttachmentId) -> Option<AttachmentRow> {
     decode_row(&rows.get(Table::Attachment, &id.0.to_be_bytes())?)
 }

@@ -15,7 +15,6 @@ use crate::ids::{
 };
 use crate::time::TimeMs;
 
-/// The external party.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Party")]
 pub struct ConversationParty {
@@ -51,7 +50,6 @@ named_enum! {
     }
 }
 
-/// The routing state of a conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ConversationPhase")]
 pub enum ConversationPhase {
@@ -74,17 +72,13 @@ pub enum ConversationPhase {
 pub struct ConversationRow {
     /// Its id, which is also that of its timeline entry.
     pub id: InteractionId,
-    /// Its tenant.
     pub tenant: TenantId,
-    /// Its channel account.
     pub account: AccountId,
     /// Who wrote first.
     pub direction: Direction,
-    /// The external party.
     pub party: ConversationParty,
     /// The subject; may be empty.
     pub subject: String,
-    /// Its routing state.
     pub phase: ConversationPhase,
     /// The current or last queue.
     pub queue: QueueName,
@@ -103,7 +97,6 @@ pub struct ConversationRow {
     /// Added to the weight of the customer's tier in every queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub priority: i64,
-    /// The conversation that has its messages.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub merged_into: Option<InteractionId>,
     /// The conversations that were merged into it, with their parties' addresses.
@@ -118,12 +111,10 @@ pub struct ConversationRow {
     pub customer: Option<CustomerId>,
     /// The customer's VIP tier.
     pub tier: Option<String>,
-    /// The linked case.
     pub case: Option<CaseId>,
     /// That case was opened from this conversation, rather than linked to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub opened_case: bool,
-    /// The campaign that started it.
     pub campaign: Option<CampaignName>,
     /// Its agent is offered no calls.
     pub blocks_calls: bool,
@@ -134,7 +125,6 @@ pub struct ConversationRow {
     /// Since when the chat visitor has been disconnected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub gone_at: Option<TimeMs>,
-    /// When it began.
     pub started_at: TimeMs,
     /// When it was last written in or accepted.
     pub updated_at: TimeMs,
@@ -148,9 +138,7 @@ pub struct ConversationRow {
     pub handle_ms: u64,
     /// The sequence number of its last message.
     pub messages: u32,
-    /// The size of its attachments.
     pub attachment_bytes: u64,
-    /// The outcome.
     pub outcome: Option<String>,
     /// The closing note.
     pub note: String,
@@ -171,12 +159,10 @@ pub struct ConversationRow {
 }
 
 impl ConversationRow {
-    /// Its channel.
     pub fn medium(&self) -> Medium {
         self.account.medium()
     }
 
-    /// Its queue entry, while it waits.
     pub fn queue_entry(&self) -> Option<&QueueEntry> {
         let ConversationPhase::Waiting(visit) = &self.phase else {
             return None;
@@ -184,7 +170,6 @@ impl ConversationRow {
         Some(visit)
     }
 
-    /// When and why it was closed.
     pub fn closed(&self) -> Option<(TimeMs, CloseReason)> {
         let ConversationPhase::Closed(at, reason) = self.phase else {
             return None;
@@ -197,7 +182,6 @@ impl ConversationRow {
         self.blocks_calls && self.gone_at.is_none()
     }
 
-    /// True while an agent handles it.
     pub fn is_active(&self) -> bool {
         matches!(self.phase, ConversationPhase::Active(_))
     }
@@ -210,13 +194,11 @@ impl ConversationRow {
             .or(self.agent.as_ref().filter(|_| self.is_active()))
     }
 
-    /// Since when a reply is owed.
     pub fn awaiting_reply_since(&self) -> Option<TimeMs> {
         self.unanswered_since
             .filter(|_| self.offline || !self.customer_left)
     }
 
-    /// Its state in the API.
     pub fn state(&self) -> &'static str {
         match &self.phase {
             ConversationPhase::Deferred => "deferred",
@@ -239,9 +221,7 @@ impl ConversationRow {
 /// The replicated state of a channel account. It outlives the account's configuration, so that a rollback resumes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountRow {
-    /// Its tenant.
     pub tenant: TenantId,
-    /// Its id.
     pub id: AccountId,
     /// The connector's position in its source, such as UIDVALIDITY and UID.
     pub cursor: Option<String>,
@@ -251,7 +231,6 @@ pub struct AccountRow {
     /// The last attempt met a provider fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_probing: bool,
-    /// A mailbox's import state.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mail_import: Option<super::MailImport>,
     /// Messages in the outbox.
@@ -260,7 +239,6 @@ pub struct AccountRow {
     pub next_due: Option<TimeMs>,
     /// Set-aside, failed and unknown messages that nobody has dismissed.
     pub problems: u64,
-    /// The size of its conversations' attachments.
     pub attachment_bytes: u64,
 }
 
@@ -268,13 +246,10 @@ pub struct AccountRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Slot")]
 pub struct InboxSlot {
-    /// Its channel.
     pub medium: Medium,
-    /// The agent is offered no calls meanwhile.
     pub blocks_calls: bool,
 }
 
-/// An agent's conversations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inbox {
     /// Those that are offered or active.
@@ -308,7 +283,6 @@ impl Inbox {
             .count()
     }
 
-    /// True while a conversation may not be interrupted by a call.
     pub fn blocks_calls(&self) -> bool {
         self.slots.values().any(|slot| slot.blocks_calls)
     }

@@ -21,7 +21,6 @@ pub const TO_HEADER: &str = "to";
 pub struct SmsEnvelope {
     /// The receiving account.
     pub account: AccountId,
-    /// The sender.
     pub from: String,
     /// The concatenation reference, which handsets reuse.
     pub reference: u16,
@@ -42,7 +41,6 @@ pub struct SmsPart {
     pub data: Vec<u8>,
 }
 
-/// The progress of a reassembly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reassembly {
     /// So far, every part repeats one of a finished text.
@@ -58,15 +56,12 @@ pub enum Reassembly {
 pub struct SmsPartsRow {
     /// Unique, and ascending.
     pub id: u64,
-    /// Its tenant.
     pub tenant: TenantId,
-    /// Its identity.
     pub envelope: SmsEnvelope,
     /// By number, from 1.
     pub parts: BTreeMap<u8, SmsPart>,
     /// When it last changed.
     pub at: TimeMs,
-    /// Its progress.
     pub state: Reassembly,
 }
 

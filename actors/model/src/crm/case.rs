@@ -52,7 +52,6 @@ pub const OWN_FIELDS: [&str; 13] = [
     "reopened",
 ];
 
-/// The word for a case that nobody owns.
 pub const NOBODY: &str = "nobody";
 
 named_enum! {
@@ -69,10 +68,8 @@ named_enum! {
     }
 }
 
-/// The owner of a case.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CaseOwner {
-    /// An agent.
     Agent(AgentId),
     /// A team: any of its agents.
     Team(TeamName),
@@ -104,7 +101,6 @@ impl CaseOwner {
     }
 }
 
-/// A step of a kind of case.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseStep {
     /// Its name, which tells it from the other steps.
@@ -118,7 +114,6 @@ pub struct CaseStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CaseSpec {
-    /// Its name as people read it.
     pub title: String,
     /// How long it may take; `None` = until the date that somebody gives.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -150,7 +145,6 @@ pub struct CaseSpec {
 }
 
 impl CaseSpec {
-    /// The step with this title.
     pub fn step(&self, title: &str) -> Option<&CaseStep> {
         self.steps.iter().find(|step| step.title == title)
     }
@@ -165,12 +159,10 @@ impl CaseSpec {
 /// The part of a case that people write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseContent {
-    /// The kind.
     pub kind: KindName,
     /// The matter in a line; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub subject: String,
-    /// The state.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: CaseState,
     /// The owner; `None` = nobody yet.
@@ -229,23 +221,17 @@ impl CaseContent {
     }
 }
 
-/// A note on a case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseNote {
-    /// When it was written.
     pub at: TimeMs,
     /// The writer; `None` = the exchange itself.
     pub by: Option<String>,
-    /// The note.
     pub text: String,
 }
 
-/// A case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Case {
-    /// Its id.
     pub id: CaseId,
-    /// Its tenant.
     pub tenant: TenantId,
     /// The part that people write.
     pub content: CaseContent,
@@ -255,10 +241,8 @@ pub struct Case {
     pub opened_at: TimeMs,
     /// When the content was last changed.
     pub updated_at: TimeMs,
-    /// When it was closed, if it is.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub closed_at: Option<TimeMs>,
-    /// How often it was opened again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reopened: u32,
     /// The calls about it; the one from which it came is the first.
@@ -277,7 +261,6 @@ pub struct Case {
     /// Its appointments, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub appointments: Vec<appointment::Appointment>,
-    /// When the owner is reminded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub remind_at: Option<TimeMs>,
     /// When its present step has to be over.
@@ -286,7 +269,6 @@ pub struct Case {
     /// Its dates up to then have been told to its owner.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub told_to: TimeMs,
-    /// The writer of this version.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// The latest runs of its actions, oldest first.
@@ -298,7 +280,6 @@ pub struct Case {
 }
 
 impl Case {
-    /// False once it is closed.
     pub fn is_open(&self) -> bool {
         self.content.state != CaseState::Closed
     }
@@ -355,24 +336,18 @@ impl Case {
     }
 }
 
-/// Something new about cases that is to be written with one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaseChange {
-    /// Opens a case.
     Open(NewCase),
-    /// Changes one.
     Edit(CaseEdit),
 }
 
 /// A case that is to be opened. What is absent comes from its kind, or from the call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCase {
-    /// The kind.
     pub kind: KindName,
-    /// As in [`CaseContent`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub subject: String,
-    /// The values of its fields.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
     /// The customer who waits; `None` = that of the call.
@@ -431,7 +406,6 @@ pub struct CaseProgress {
 }
 
 impl NewCase {
-    /// A case of this kind, of which nothing else is known.
     pub fn new(kind: KindName) -> Self {
         Self {
             kind,
@@ -456,7 +430,6 @@ impl NewCase {
 /// Changes of a case. What is absent stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseEdit {
-    /// The case.
     pub case: CaseId,
     /// The version from which the change was made; `None` changes any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -464,22 +437,17 @@ pub struct CaseEdit {
     /// Another state. A closed case that gets one is opened again, with dates as a new one has them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: Option<CaseState>,
-    /// Another step.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub step: Option<CaseStepTarget>,
-    /// Another owner.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owner: Option<CaseOwner>,
-    /// Another subject.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub subject: Option<String>,
     /// Fields to set; an empty text removes one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
-    /// Another customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
-    /// Another date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
     /// Another time for the call back; 0 = there is none to be made any more.
@@ -493,13 +461,10 @@ pub struct CaseEdit {
     pub call: Option<CallId>,
 }
 
-/// The step to which a case goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "StepTo")]
 pub enum CaseStepTarget {
-    /// The one behind the present one.
     Next,
-    /// The one with this title.
     Named(String),
 }
 

@@ -8,11 +8,8 @@ use crate::time::TimeMs;
 /// The open cases of a kind; there is no row for a kind without any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseSumRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The kind.
     pub kind: KindName,
-    /// Open cases.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub open: u64,
     /// Those of them that should have been closed already.
@@ -27,7 +24,6 @@ pub struct CaseSumRow {
 }
 
 impl CaseSumRow {
-    /// The sum of a kind without cases.
     pub fn new(tenant: TenantId, kind: KindName) -> Self {
         Self {
             tenant,

@@ -12,11 +12,9 @@ use super::{Customer, Profile};
 use crate::limits::DAY_MS;
 use crate::time::TimeMs;
 
-/// Somebody has confirmed a value of a customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Confirmation")]
 pub struct FieldConfirmation {
-    /// When.
     pub at: TimeMs,
     /// The name of the token with which it was confirmed.
     pub by: String,

@@ -26,11 +26,9 @@ pub const OWN_FIELDS: [&str; 7] = ["id", "name", "tier", "tags", "number", "owne
 pub struct Profile {
     /// The id in the company's own system; empty in a command that lets `apply` mint one.
     pub id: CustomerId,
-    /// Name as shown.
     pub name: String,
     /// Tier, by the name in the site file; one that the site does not know gives no priority.
     pub tier: Option<String>,
-    /// Tags.
     pub tags: BTreeSet<String>,
     /// Further fields, by name.
     pub fields: BTreeMap<String, String>,
@@ -43,16 +41,13 @@ pub struct Profile {
     pub client: Option<ClientName>,
 }
 
-/// A customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Customer {
-    /// The customer's tenant.
     pub tenant: TenantId,
     /// The part that people write.
     pub profile: Profile,
     /// Rises by one with each change of the profile, from 1.
     pub version: u64,
-    /// When the customer was created.
     pub created_at: TimeMs,
     /// When the profile was last changed.
     pub updated_at: TimeMs,
@@ -68,7 +63,6 @@ pub struct Customer {
     /// The company's own system from which the profile was fetched, and when; `None` if it never was.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fetched: Option<FetchOrigin>,
-    /// The writer of this version of the profile.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// Everything that was worked out about the customer.
@@ -259,7 +253,6 @@ impl Profile {
     }
 }
 
-/// The customer with this id.
 pub fn read_customer(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

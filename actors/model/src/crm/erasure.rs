@@ -23,7 +23,6 @@ use crate::time::TimeMs;
 /// A hash of the id or of a number of a person.
 pub type Tombstone = [u8; 16];
 
-/// The wish to erase a person.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "EraseWish")]
 pub struct EraseRequest {
@@ -96,7 +95,6 @@ pub struct OriginalErasure {
 /// What an erasure does to one table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RowCounts {
-    /// Rows deleted.
     pub deleted: u64,
     /// Rows that remain without the person.
     pub redacted: u64,
@@ -109,15 +107,12 @@ pub type ErasureTableCounts = BTreeMap<String, RowCounts>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FoundRow")]
 pub struct ErasureMatch {
-    /// The number of its table.
     pub table: u8,
-    /// Its key.
     #[serde(with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
 }
 
 impl ErasureMatch {
-    /// The row with this key.
     pub fn new(table: Table, key: impl Into<Vec<u8>>) -> Self {
         Self {
             table: table as u8,
@@ -130,7 +125,6 @@ impl ErasureMatch {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ErasePortion")]
 pub struct EraseBatch {
-    /// The erasure.
     pub erasure: ErasureId,
     /// The rows, at most [`crate::limits::ERASED_AT_ONCE`].
     pub found: Vec<ErasureMatch>,
@@ -138,14 +132,12 @@ pub struct EraseBatch {
     pub next: Option<ErasureMatch>,
 }
 
-/// How much of a person was erased.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ErasedCounts {
     /// Records of calls, which stay without the person.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub calls: u64,
-    /// Recordings.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: u64,
     /// Messages in mailboxes.
@@ -156,14 +148,10 @@ pub struct ErasedCounts {
     pub others: u64,
 }
 
-/// An erasure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasureRow {
-    /// Its id.
     pub id: ErasureId,
-    /// The tenant of the person.
     pub tenant: TenantId,
-    /// When somebody has asked for it.
     pub asked_at: TimeMs,
     /// The name of that token.
     pub by: String,
@@ -178,7 +166,6 @@ pub struct ErasureRow {
     /// The last row that was searched; `None` before the first one, and in the end.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub searched: Option<ErasureMatch>,
-    /// How much was erased so far.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ErasedCounts,
     /// Recordings of the person that somebody has to keep.
@@ -193,7 +180,6 @@ pub struct ErasureRow {
     /// When the last node had confirmed that its disk has nothing of the person any more.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed_at: Option<TimeMs>,
-    /// The rows erased so far.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tables: ErasureTableCounts,
     /// The client that it is confined to.

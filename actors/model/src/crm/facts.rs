@@ -38,11 +38,8 @@ const NEWEST: &str = "last_";
 /// The facts that somebody needs. Others are not read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequiredFacts {
-    /// Kinds of record.
     pub kinds: BTreeSet<KindName>,
-    /// The contacts.
     pub contacts: bool,
-    /// The cases.
     pub cases: bool,
     /// The tasks of campaigns.
     pub tasks: bool,
@@ -51,7 +48,6 @@ pub struct RequiredFacts {
 }
 
 impl RequiredFacts {
-    /// Everything that a site knows of customers.
     pub fn all(site: &Site) -> Self {
         Self {
             kinds: site.kinds().into_keys().cloned().collect(),
@@ -62,7 +58,6 @@ impl RequiredFacts {
         }
     }
 
-    /// The facts that these formulas of a site need, all together.
     pub fn for_formulas<'f>(site: &Site, formulas: impl IntoIterator<Item = &'f Formula>) -> Self {
         let mut needs = Self::default();
         for formula in formulas {
@@ -91,11 +86,9 @@ impl RequiredFacts {
     }
 }
 
-/// The facts about a customer.
 #[derive(Clone, Debug)]
 pub struct CustomerFacts<'s> {
     site: &'s Site,
-    /// The customer.
     pub customer: Customer,
     /// The contacts, newest first; none unless they were needed.
     pub contacts: Vec<Interaction>,
@@ -112,7 +105,6 @@ pub struct CustomerFacts<'s> {
 }
 
 impl<'s> CustomerFacts<'s> {
-    /// Gathers the needed facts about a customer of this site.
     pub fn load(
         rows: &(impl RowsRead + ?Sized),
         site: &'s Site,
@@ -168,7 +160,6 @@ impl<'s> CustomerFacts<'s> {
         facts
     }
 
-    /// Reads the records that are named by others, or by the customer.
     fn follow_links(&mut self, rows: &(impl RowsRead + ?Sized)) {
         let own = links(
             &self.site.records.customer_fields,

@@ -12,7 +12,6 @@ use crate::ids::{CallId, CrmName};
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// Where a customer was fetched from, and when.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fetched")]
 pub struct FetchOrigin {
@@ -26,7 +25,6 @@ pub struct FetchOrigin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CallerCard")]
 pub struct ScreenPop {
-    /// The system.
     pub from: CrmName,
     /// The number outside.
     pub number: E164,
@@ -38,26 +36,21 @@ pub struct ScreenPop {
     pub until: Option<TimeMs>,
 }
 
-/// A customer as a company's own system has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Card")]
 pub struct ExternalContact {
-    /// The customer.
     pub profile: Profile,
     /// Everything that the system tells of a customer, by the names that columns of a table have. Other things
     /// stay as they are here.
     pub columns: BTreeSet<String>,
 }
 
-/// The answer to such a question.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CardAnswer")]
 pub struct ScreenPopResponse {
-    /// The system.
     pub crm: CrmName,
     /// The number that it was asked about.
     pub number: E164,
-    /// The call.
     pub call: CallId,
     /// The customer; `None` if the system knows none, or did not answer.
     pub card: Option<ExternalContact>,
@@ -67,7 +60,6 @@ pub struct ScreenPopResponse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Owed")]
 pub struct WriteBack {
-    /// The call.
     pub call: CallId,
     /// A hash of the party outside: its calls are written in their order.
     pub party: u64,

@@ -12,11 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::ids::KindName;
 use crate::number::E164;
 
-/// The form in which the values of a field are kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FieldForm")]
 pub enum FieldType {
-    /// Any text.
     #[default]
     Text,
     /// A decimal number, see [`Decimal`].
@@ -31,7 +29,6 @@ pub enum FieldType {
     Choice(Vec<String>),
     /// A telephone number with its country code.
     Phone,
-    /// An e-mail address.
     Email,
     /// The id of a record of this kind. It need not be there yet.
     Link(KindName),
@@ -110,16 +107,13 @@ pub fn is_email(text: &str) -> bool {
     })
 }
 
-/// A value of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FieldValue<'t> {
     /// A text: also one of several words, a telephone number, an e-mail address or the id of a record.
     Text(&'t str),
     /// A number, or an amount of money.
     Number(Decimal),
-    /// A day.
     Date(Date),
-    /// Yes or no.
     Yes(bool),
 }
 
@@ -133,17 +127,14 @@ impl Decimal {
     const ONE: u64 = 1_000_000;
     /// Millionths of the first number that has too many digits.
     const LIMIT: i64 = 1_000_000_000_000_000_000;
-    /// Digits before the point.
     const WHOLE_DIGITS: usize = 12;
     /// Digits behind the point.
     const REST_DIGITS: usize = 6;
 
-    /// The number with so many millionths.
     pub fn from_millionths(millionths: i64) -> Self {
         Self(millionths)
     }
 
-    /// So many millionths it has.
     pub fn millionths(self) -> i64 {
         self.0
     }
@@ -198,9 +189,7 @@ impl fmt::Display for Decimal {
 pub struct FieldSpec {
     /// Its name in rows, files and formulas.
     pub name: String,
-    /// Its name as people read it.
     pub title: String,
-    /// The form in which its values are kept.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub form: FieldType,
     /// True if a customer is not of full use before it is filled in.
@@ -216,7 +205,6 @@ pub struct FieldSpec {
 }
 
 impl FieldSpec {
-    /// A field of this form.
     pub fn new(name: &str, title: &str, form: FieldType) -> Self {
         Self {
             name: name.to_owned(),
@@ -229,7 +217,6 @@ impl FieldSpec {
     }
 }
 
-/// The field of this name.
 pub fn find_spec<'f>(fields: &'f [FieldSpec], name: &str) -> Option<&'f FieldSpec> {
     fields.iter().find(|field| field.name == name)
 }

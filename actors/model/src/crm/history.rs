@@ -17,7 +17,6 @@ use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// The writer of a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WrittenBy {
     /// The exchange itself.
@@ -46,26 +45,18 @@ impl WrittenBy {
     }
 }
 
-/// Something that has a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistorySubject {
-    /// A customer.
     Customer(CustomerId),
-    /// A record.
     Record(KindName, RecordId),
-    /// A case.
     Case(CaseId),
 }
 
-/// The content of a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Versioned")]
 pub enum VersionContent {
-    /// Of a customer.
     Customer(Profile),
-    /// Of a record.
     Record(RecordContent),
-    /// Of a case.
     Case(CaseContent),
 }
 
@@ -94,14 +85,11 @@ impl VersionContent {
 pub struct Version {
     /// Its number, from 1.
     pub number: u64,
-    /// When it was written.
     pub from: TimeMs,
     /// When another one took its place; `None` for the present one.
     pub until: Option<TimeMs>,
-    /// The writer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
-    /// The content.
     pub content: VersionContent,
 }
 

@@ -10,24 +10,19 @@ use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// An import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportRow {
-    /// The tenant of the customers.
     pub tenant: TenantId,
     /// Chosen by the program that imports; the same file has the same id.
     pub id: String,
     /// Rows processed: the offset at which the next batch begins.
     pub next: u64,
-    /// Customers created.
     pub created: u64,
-    /// Customers changed.
     pub updated: u64,
     /// Customers who were like this already.
     pub unchanged: u64,
     /// Rows refused.
     pub rejected: u64,
-    /// When it began.
     pub began_at: TimeMs,
     /// When the last batch was committed.
     pub updated_at: TimeMs,
@@ -48,7 +43,6 @@ pub struct ImportRow {
 }
 
 impl ImportRow {
-    /// An import that has not begun.
     pub fn new(tenant: TenantId, id: String, now: TimeMs) -> Self {
         Self {
             tenant,
@@ -112,12 +106,10 @@ pub fn is_importing(
     imports.any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
 }
 
-/// A line that was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Reject")]
 pub struct RejectedRow {
     /// Line of the file, from 1.
     pub line: u64,
-    /// Why.
     pub reason: String,
 }

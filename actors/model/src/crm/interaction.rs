@@ -17,10 +17,8 @@ use crate::ids::{
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The way in which the customer and the company were in contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Channel {
-    /// One of the two has called the other.
     Call,
     /// The customer has left a message in a mailbox, and talked with nobody.
     Message,
@@ -30,7 +28,6 @@ pub enum Channel {
     Campaign,
     /// A conversation.
     Digital(Medium),
-    /// An on-site visit.
     Visit,
 }
 
@@ -44,7 +41,6 @@ impl Channel {
         Self::Visit,
     ];
 
-    /// The word in lists.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Call => "call",
@@ -68,37 +64,27 @@ named_enum! {
     }
 }
 
-/// A contact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interaction {
-    /// Its id.
     pub id: InteractionId,
-    /// The customer's tenant.
     pub tenant: TenantId,
-    /// The customer.
     pub customer: CustomerId,
     /// When it began.
     pub at: TimeMs,
-    /// The channel.
     pub channel: Channel,
     /// The party that began it.
     pub direction: Direction,
     /// The call; `None` for a conversation, a visit or a contact from a file.
     pub call: Option<CallId>,
-    /// The queue it came through.
     pub queue: Option<QueueName>,
-    /// The agent who talked.
     pub agent: Option<AgentId>,
     /// How it ended.
     pub disposition: Disposition,
-    /// Time waited in the queue, ms.
     pub wait_ms: u64,
-    /// Time talked, ms.
     pub talk_ms: u64,
     /// The customer's answers after the talk, by the names that the flow gives them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: BTreeMap<String, String>,
-    /// The outcome that the agent has chosen.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,
     /// The notes of all agents, as one text; may be empty.
@@ -177,11 +163,9 @@ impl Interaction {
 /// A contact in person, at a counter or at the customer's address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OnSiteVisit {
-    /// The customer.
     pub customer: CustomerId,
     /// Identifies it among the customer's visits, like the `id` column of a contact import.
     pub reference: String,
-    /// When it began.
     pub at: TimeMs,
     /// How long it took; 0 if unknown.
     pub duration_ms: u64,
@@ -190,10 +174,8 @@ pub struct OnSiteVisit {
     /// Who met the customer; need not be an agent of the site.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The outcome.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,
-    /// The note; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
 }

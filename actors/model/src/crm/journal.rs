@@ -20,7 +20,6 @@ use crate::time::TimeMs;
 /// One run of an import that has changed something. Importing the same file again is another run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportRun {
-    /// Its id.
     pub id: ImportRunId,
     /// The id that the importing program chose.
     pub import: String,
@@ -30,7 +29,6 @@ pub struct ImportRun {
     pub began_at: TimeMs,
     /// Its journal entries are numbered from 0 to below this.
     pub entries: u64,
-    /// What it changed.
     pub changed: ImportCounts,
     /// Set once somebody has asked to undo it.
     pub undo: Option<UndoProgress>,
@@ -38,7 +36,6 @@ pub struct ImportRun {
     pub is_expired: bool,
 }
 
-/// Changes of an import, by type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportCounts {
     /// Customers, records or contacts that it created.
@@ -49,41 +46,32 @@ pub struct ImportCounts {
     pub dnc: u64,
 }
 
-/// The progress of an undo.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoProgress {
     /// Entries that are left. The newest go first, because a file may change one row twice.
     pub remaining: u64,
     /// The changes that were reverted. Their entries are deleted.
     pub reverted: ImportCounts,
-    /// The number of changes that were spared.
     pub spared: u64,
 }
 
-/// One change of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalEntry {
-    /// The change.
     pub change: ImportedChange,
     /// Why an undo does not revert it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spared: Option<UndoSkipReason>,
 }
 
-/// What an import wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImportedChange {
-    /// A customer.
     Customer(CustomerId, ImportedVersion),
-    /// A record, with its customer.
     Record(KindName, RecordId, Option<CustomerId>, ImportedVersion),
-    /// A past contact.
     Contact(ImportedContact),
     /// An entry of the global DNC list, with its time.
     Dnc(E164, TimeMs),
 }
 
-/// A version of a customer or record that an import wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportedVersion {
     /// Its [`digest`], with the row's creation time. Unlike the version number, it matches again once a later import
@@ -106,14 +94,10 @@ pub struct ReplacedVersion {
     pub confirmed: FieldConfirmations,
 }
 
-/// A past contact that an import wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportedContact {
-    /// Its customer.
     pub customer: CustomerId,
-    /// Its id.
     pub id: InteractionId,
-    /// Its time.
     pub at: TimeMs,
     /// Its [`digest`].
     pub digest: u64,
@@ -157,7 +141,6 @@ impl ImportRun {
         (!run.is_expired).then_some(run)
     }
 
-    /// True while an undo is in progress.
     pub fn is_undoing(&self) -> bool {
         self.undo.is_some_and(|undo| undo.remaining > 0)
     }
@@ -211,7 +194,6 @@ impl ImportedChange {
         )
     }
 
-    /// The customer whom it concerns.
     pub fn customer(&self) -> Option<&CustomerId> {
         match self {
             Self::Customer(id, _) => Some(id),

@@ -23,7 +23,6 @@ pub fn customers(tenant: &TenantId) -> Vec<u8> {
     ended(&[tenant.as_str()])
 }
 
-/// Key of a customer.
 pub fn customer(tenant: &TenantId, id: &CustomerId) -> Vec<u8> {
     let mut key = customers(tenant);
     key.extend_from_slice(id.as_str().as_bytes());
@@ -37,7 +36,6 @@ pub fn number(tenant: &TenantId, number: E164) -> Vec<u8> {
     key
 }
 
-/// Index row of a number of a customer.
 pub fn by_number(tenant: &TenantId, e164: E164, id: &CustomerId) -> Vec<u8> {
     let mut key = number(tenant, e164);
     key.extend_from_slice(id.as_str().as_bytes());
@@ -53,7 +51,6 @@ pub fn name(tenant: &TenantId, beginning: &str) -> Vec<u8> {
     key
 }
 
-/// Index row of the name of a customer.
 pub fn by_name(tenant: &TenantId, of: &str, id: &CustomerId) -> Vec<u8> {
     let mut key = name(tenant, of);
     key.push(0);
@@ -132,7 +129,6 @@ pub fn imports(tenant: &TenantId) -> Vec<u8> {
     key
 }
 
-/// Key of an import.
 pub fn import(tenant: &TenantId, id: &str) -> Vec<u8> {
     let mut key = imports(tenant);
     key.extend_from_slice(id.as_bytes());
@@ -144,7 +140,6 @@ pub fn import_runs(tenant: &TenantId) -> Vec<u8> {
     [tenant.as_str().as_bytes(), b"\0u"].concat()
 }
 
-/// Key of an import run.
 pub fn import_run(tenant: &TenantId, id: ImportRunId) -> Vec<u8> {
     [import_runs(tenant).as_slice(), &id.0.to_be_bytes()].concat()
 }
@@ -154,7 +149,6 @@ pub fn journal(tenant: &TenantId, id: ImportRunId) -> Vec<u8> {
     [tenant.as_str().as_bytes(), b"\0j", &id.0.to_be_bytes()].concat()
 }
 
-/// Key of a journal entry.
 pub fn journal_entry(tenant: &TenantId, id: ImportRunId, seq: u64) -> Vec<u8> {
     [journal(tenant, id).as_slice(), &seq.to_be_bytes()].concat()
 }
@@ -168,7 +162,6 @@ pub fn rejects(tenant: &TenantId, import: &str) -> Vec<u8> {
     key
 }
 
-/// Key of a refused line.
 pub fn reject(tenant: &TenantId, import: &str, line: u64) -> Vec<u8> {
     let mut key = rejects(tenant, import);
     key.extend_from_slice(&line.to_be_bytes());
@@ -187,7 +180,6 @@ pub fn write_back(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
     key
 }
 
-/// The parts of such a key.
 pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
     let (names, number) = key.split_at_checked(key.len().checked_sub(8)?)?;
     let names = std::str::from_utf8(names).ok()?;
@@ -213,7 +205,6 @@ pub fn records(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
     ended(&[tenant.as_str(), kind.as_str()])
 }
 
-/// Key of a record.
 pub fn record(tenant: &TenantId, kind: &KindName, id: &RecordId) -> Vec<u8> {
     let mut key = records(tenant, kind);
     key.extend_from_slice(id.as_str().as_bytes());

@@ -20,7 +20,6 @@ use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// The name of the kind of record that a lead is.
 const KIND: &str = "lead";
 
 /// The field with the agent who goes on with a lead.
@@ -38,7 +37,6 @@ const STAGE: (&str, [&str; 2]) = ("stage", ["won", "lost"]);
 /// Begins the names of lists. Ids of customers have no such letter.
 const LIST: char = '\u{1}';
 
-/// The kind of record that a lead is.
 pub fn kind() -> KindName {
     KindName::from(KIND)
 }
@@ -49,7 +47,6 @@ pub fn is_event_date(kind: &KindName, field: &FieldSpec) -> bool {
     field.form == FieldType::Date && !is_ahead
 }
 
-/// The id of the lead from a call.
 pub fn id_for_call(call: CallId) -> RecordId {
     RecordId::minted(&kind(), call.0)
 }
@@ -58,7 +55,6 @@ pub fn id_for_call(call: CallId) -> RecordId {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkLead")]
 pub struct LeadInput {
-    /// The call.
     pub call: CallId,
     /// The agent whose talk it is; `None` = somebody else writes about the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

@@ -14,10 +14,8 @@ use crate::number::E164;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// A customer who was merged into another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MergedRow {
-    /// The tenant of both.
     pub tenant: TenantId,
     /// The id that is no customer any more.
     pub from: CustomerId,
@@ -30,9 +28,7 @@ pub struct MergedRow {
     /// The numbers of the card that went. See [`restore_merged_numbers`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<E164>,
-    /// When they were merged.
     pub at: TimeMs,
-    /// The writer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
     /// Some contacts, records, cases or tasks still have to go over.
@@ -49,7 +45,6 @@ impl MergedRow {
     }
 }
 
-/// Key of a customer who was merged.
 fn merged_key(tenant: &TenantId, from: &CustomerId) -> Vec<u8> {
     let mut key = keys::customers(tenant);
     key.push(b'f');
@@ -129,7 +124,6 @@ pub fn restore_merged_numbers(
 /// A text of the card that goes for which the other card has another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeFieldConflict {
-    /// The name of the field.
     pub name: String,
     /// The text that stays.
     pub stays: String,
@@ -140,7 +134,6 @@ pub struct MergeFieldConflict {
 /// The card that two customers have together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergePlan {
-    /// The card.
     pub profile: Profile,
     /// The texts that are not on it.
     pub left_out: Vec<MergeFieldConflict>,

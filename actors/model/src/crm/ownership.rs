@@ -60,7 +60,6 @@ pub fn third_parties(profile: &Profile) -> Vec<String> {
 }
 
 impl DataSubject {
-    /// A customer with their scope.
     pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: SharedAddresses) -> Self {
         let profile = &customer.profile;
         let (shared_numbers, numbers) = profile
@@ -110,12 +109,9 @@ impl DataSubject {
     }
 }
 
-/// How a row identifies its data subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectIdentity {
-    /// The row's tenant.
     pub tenant: TenantId,
-    /// The customer that it is linked to.
     pub customer: Option<CustomerId>,
     /// The other party's phone numbers, in any format.
     pub numbers: Vec<String>,

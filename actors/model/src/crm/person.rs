@@ -54,7 +54,6 @@ pub struct DataSubject {
 }
 
 impl DataSubject {
-    /// A customer.
     pub fn from_customer(rows: &(impl RowsRead + ?Sized), customer: &Customer) -> Self {
         let (tenant, profile) = (&customer.tenant, &customer.profile);
         let is_shared = |number: &E164| {
@@ -75,7 +74,6 @@ impl DataSubject {
         }
     }
 
-    /// Somebody of whom only a number is known.
     pub fn from_number(number: E164) -> Self {
         Self {
             numbers: vec![number],

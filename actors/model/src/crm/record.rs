@@ -19,17 +19,14 @@ use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// A kind of record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KindSpec {
-    /// Its name as people read it.
     pub title: String,
     /// Its fields, in the order in which people read them. A record has no others.
     pub fields: Vec<FieldSpec>,
 }
 
 impl KindSpec {
-    /// The field of this name.
     pub fn field(&self, name: &str) -> Option<&FieldSpec> {
         find_spec(&self.fields, name)
     }
@@ -42,14 +39,11 @@ pub const OWN_FIELDS: [&str; 3] = ["id", "customer", "client"];
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Content")]
 pub struct RecordContent {
-    /// The kind.
     pub kind: KindName,
     /// The id in the company's own system; empty in a command that lets `apply` mint one.
     pub id: RecordId,
-    /// The customer to whom it belongs, if it is somebody's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
-    /// The client company to which it belongs, if it is one's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
     /// The values of its fields, by name, in the forms that the kind gives them.
@@ -106,20 +100,16 @@ impl RecordContent {
     }
 }
 
-/// A record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Its tenant.
     pub tenant: TenantId,
     /// The part that people write.
     pub content: RecordContent,
     /// Rises by one with each change of the content, from 1.
     pub version: u64,
-    /// When it was made.
     pub created_at: TimeMs,
     /// When the content was last changed.
     pub updated_at: TimeMs,
-    /// The writer of this version.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
     /// The hashes of the texts that came from a file last, by column. While the file says the same, what people have
@@ -212,7 +202,6 @@ fn make_built_in() -> BTreeMap<KindName, KindSpec> {
     kinds.collect()
 }
 
-/// The record of this kind with this id.
 pub fn read_record(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

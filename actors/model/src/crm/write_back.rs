@@ -9,7 +9,6 @@ use crate::ids::ClientName;
 use crate::site::Site;
 
 impl CdrRow {
-    /// The number of the party outside, as it stands in the record.
     pub fn external_number(&self) -> &str {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
         let dialled = self

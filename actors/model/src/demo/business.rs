@@ -15,7 +15,6 @@ use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
-/// A leg that lasts for the whole call.
 fn whole_call_leg(cdr: &CdrRow, role: LegRole, answered_at: Option<TimeMs>) -> LegRow {
     // Like call ids, they are from log index 0. A call's second leg takes the upper half.
     let id = LegId(cdr.call.0 | (u64::from(!cdr.legs.is_empty()) << 15));

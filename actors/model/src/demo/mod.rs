@@ -27,7 +27,6 @@ use crate::transcript::Utterance;
 pub const DOMAIN: &str = "demo.invalid";
 
 impl CdrRow {
-    /// True for a call of the demo's history.
     pub fn is_synthetic(&self) -> bool {
         self.id.index() == 0 && self.data.contains_key("synthetic")
     }
@@ -36,7 +35,6 @@ impl CdrRow {
 /// One commit of history, usually a day.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticDay {
-    /// The queue of all its calls.
     pub queue: QueueName,
     /// Its calls, in the order in which they ended.
     pub calls: Vec<SyntheticCall>,
@@ -63,17 +61,13 @@ pub struct SyntheticDay {
 pub struct SyntheticCall {
     /// Its id, rising with the end time.
     pub number: NonZeroU16,
-    /// The caller.
     pub from: String,
-    /// The dialled number.
     pub to: String,
     /// The arrival.
     pub at: TimeMs,
     /// The time to the answer or the abandon.
     pub wait_ms: u32,
-    /// Who answered.
     pub agent: Option<AgentId>,
-    /// The talk time.
     pub talk_ms: u32,
     /// The survey result.
     pub is_satisfied: Option<bool>,
@@ -95,13 +89,9 @@ pub struct SyntheticCall {
 /// The business data of a synthetic call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticDetails {
-    /// The customer.
     pub customer: Option<CustomerId>,
-    /// The agent's outcome.
     pub outcome: Option<String>,
-    /// The survey answers.
     pub answers: Variables,
-    /// The call data.
     pub data: Variables,
     /// Why the caller waited.
     pub wait_reason: Option<WaitReason>,
@@ -117,35 +107,28 @@ pub struct SyntheticDetails {
 /// A finished lead. An attempt's CDR is that of the day's call with its number and time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticLead {
-    /// The campaign.
     pub campaign: CampaignName,
-    /// The number.
     pub number: E164,
     /// When it was added.
     pub at: TimeMs,
     /// The time and agent of each attempt, and the outcome if it was answered.
     pub attempts: Vec<(TimeMs, AgentId, Option<String>)>,
-    /// It converted.
     pub is_converted: bool,
 }
 
 impl SyntheticCall {
-    /// Its call id.
     pub fn call_id(&self) -> CallId {
         CallId(self.number.get().into())
     }
 
-    /// The id of its recording, if it has one.
     pub fn recording_id(&self) -> Option<RecordingId> {
         (!self.transcript.is_empty()).then_some(RecordingId(self.call_id().0))
     }
 
-    /// When it left the queue.
     pub fn left_at(&self) -> TimeMs {
         self.at.plus(self.wait_ms.into())
     }
 
-    /// When it ended.
     pub fn ended_at(&self) -> TimeMs {
         self.left_at().plus(self.talk_ms.into())
     }

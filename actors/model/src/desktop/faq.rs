@@ -32,7 +32,6 @@ pub fn faq_key(tenant: &TenantId, question: &str) -> Vec<u8> {
     key
 }
 
-/// Use of a question so far.
 pub fn read_faq_usage(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

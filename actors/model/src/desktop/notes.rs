@@ -15,7 +15,6 @@ use crate::time::TimeMs;
 /// The outcome of a talk after which the agent had to choose one, and chose none in time.
 pub const NONE_GIVEN: &str = "none given";
 
-/// An outcome that somebody has chosen for a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChosenOutcome {
     /// Its name in the site, such as `complaint/late delivery`, or [`NONE_GIVEN`].
@@ -24,7 +23,6 @@ pub struct ChosenOutcome {
     pub agent: Option<AgentId>,
     /// The name of the token with which it was chosen, or the agent who dialled its code.
     pub by: String,
-    /// When it was chosen.
     pub at: TimeMs,
     /// For an outcome of the whole call, the agent who had the call then, or had it last.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -38,7 +36,6 @@ impl ChosenOutcome {
     }
 }
 
-/// A note on a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TalkNote {
     /// The agent whose talk it is about; `None` if somebody else has written about the whole call.
@@ -47,7 +44,6 @@ pub struct TalkNote {
     pub by: String,
     /// When it was begun.
     pub at: TimeMs,
-    /// The note.
     pub text: String,
 }
 
@@ -61,13 +57,11 @@ impl TalkNote {
 /// The customer's answer to the offer on the card, as somebody has written it down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfferAnswer {
-    /// The answer.
     pub result: OfferResult,
     /// The agent whose talk it is about; `None` if somebody else has written it.
     pub agent: Option<AgentId>,
     /// The name of the token with which it was written.
     pub by: String,
-    /// When it was written.
     pub at: TimeMs,
 }
 
@@ -146,15 +140,12 @@ named_enum! {
 /// Required fields that were still empty after an agent's wrap-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkippedFields {
-    /// The agent.
     pub agent: AgentId,
     /// Their names.
     pub fields: Vec<String>,
-    /// The reason.
     pub reason: FieldSkipReason,
 }
 
-/// Outcomes and notes of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "Summary")]
@@ -299,7 +290,6 @@ impl WrapUpSummary {
         ways.position(|one| one.agent.as_ref() == agent && one.guide == guide)
     }
 
-    /// True if there is a way of this agent through a script.
     pub fn has_script_path(&self, agent: Option<&AgentId>, guide: &str) -> bool {
         self.way_of(agent, guide).is_some()
     }
@@ -319,7 +309,6 @@ impl WrapUpSummary {
         written.join("\n\n")
     }
 
-    /// The note of an agent.
     pub fn note_of(&self, agent: &AgentId) -> Option<&str> {
         self.note_by(Some(agent), "")
     }

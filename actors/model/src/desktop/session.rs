@@ -41,7 +41,6 @@ pub struct DesktopSession {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Unanswered")]
 pub struct UnansweredCall {
-    /// The call.
     pub call: CallId,
     /// Why the party has not answered.
     pub cause: Cause,
@@ -54,7 +53,6 @@ pub struct UnansweredCall {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkDraft")]
 pub struct WrapUpDraft {
-    /// The call.
     pub call: CallId,
     /// The case that is to be opened or changed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -74,17 +72,13 @@ impl WrapUpDraft {
 /// The talk of an agent that ended last. An outcome and a note can still be given for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastTalk {
-    /// The call.
     pub call: CallId,
     /// The number at the other end, with its country code if it has one.
     pub number: String,
     /// The name that the other end gave; may be empty.
     pub name: String,
-    /// The queue from which it came.
     pub queue: Option<QueueName>,
-    /// The customer at the other end.
     pub customer: Option<CustomerId>,
-    /// When it ended.
     pub ended_at: TimeMs,
     /// The outcome that the agent has chosen, or [`crate::desktop::notes::NONE_GIVEN`].
     pub outcome: Option<String>,
@@ -129,7 +123,6 @@ impl LastTalk {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "HelpWanted")]
 pub struct HelpRequest {
-    /// Since when.
     pub at: TimeMs,
     /// A sentence of the agent; may be empty.
     pub text: String,
@@ -140,10 +133,8 @@ pub struct HelpRequest {
 /// A message of a supervisor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memo {
-    /// When it was sent.
     pub at: TimeMs,
     /// The name of the supervisor's token.
     pub from: String,
-    /// The message.
     pub text: String,
 }

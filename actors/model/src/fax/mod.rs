@@ -8,15 +8,12 @@ use crate::conversation::{InboundMessage, MessageId};
 use crate::ids::{InteractionId, LegId, TenantId};
 use crate::time::TimeMs;
 
-/// The headers of a fax message.
 pub mod header {
-    /// Pages in the document.
     pub const PAGES: &str = "pages";
     /// `t38` or `g711`.
     pub const TRANSPORT: &str = "transport";
     /// The modem speed.
     pub const BIT_RATE: &str = "bit-rate";
-    /// The far end's station ID.
     pub const REMOTE_ID: &str = "remote-id";
     /// The last call.
     pub const CALL: &str = "call";
@@ -35,7 +32,6 @@ pub mod header {
 /// The call stage of a fax.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaxCall {
-    /// The name of the line.
     pub line: String,
     /// What is sent; `None` when receiving.
     pub attempt: Option<FaxAttempt>,
@@ -45,10 +41,8 @@ pub struct FaxCall {
     pub until: TimeMs,
 }
 
-/// One attempt to send a fax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaxAttempt {
-    /// The fax.
     pub message: MessageId,
     /// Counts from 1.
     pub number: u32,
@@ -59,11 +53,8 @@ pub struct FaxAttempt {
 /// A received fax that has not been e-mailed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaxMailRow {
-    /// The fax.
     pub id: InteractionId,
-    /// Its tenant.
     pub tenant: TenantId,
-    /// The name of its line.
     pub line: String,
 }
 
@@ -74,7 +65,6 @@ pub enum FaxChange {
     Received(Box<InboundMessage>),
     /// A transmission is over.
     Transmitted {
-        /// Which one.
         attempt: FaxAttempt,
         /// Headers that describe it.
         details: Vec<(String, String)>,
@@ -85,7 +75,6 @@ pub enum FaxChange {
     Mailed(InteractionId),
 }
 
-/// The subject of a fax conversation.
 pub fn subject(pages: u32) -> String {
     format!("Fax, {pages} {}", if pages == 1 { "page" } else { "pages" })
 }

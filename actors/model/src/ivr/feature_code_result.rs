@@ -14,7 +14,6 @@ const DIGITS_MAX: usize = 20;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Report")]
 pub struct FeatureCodeReport {
-    /// Language of the words.
     pub language: Language,
     /// The tone that comes first.
     pub result: ConfirmationTone,
@@ -23,7 +22,6 @@ pub struct FeatureCodeReport {
 }
 
 impl FeatureCodeReport {
-    /// The announcement of a parking slot.
     pub fn parking_slot(language: Language, slot: &str) -> Self {
         Self {
             language,
@@ -36,33 +34,25 @@ impl FeatureCodeReport {
     }
 }
 
-/// Something that is said in a report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Said")]
 pub enum ReportPhrase {
     /// The code is not possible now.
     Refused,
-    /// No agent works at this phone.
     NoAgent,
-    /// The agent is signed out.
     SignedOut,
-    /// The agent is ready for calls.
     Ready,
-    /// The agent is on pause.
     Paused,
-    /// The agent is in wrap-up.
     WrapUp,
     /// An outcome is missing.
     ChooseOutcome,
     /// The agent's phone cannot ring.
     NoPhone,
-    /// The agent has a call.
     InCall,
     /// The state after the call or wrap-up follows.
     Afterwards,
     /// The name of an outcome follows.
     Outcome,
-    /// A supervisor has been called.
     HelpCalled,
     /// There is no last caller who could be called again.
     NoLastCaller,
@@ -70,9 +60,7 @@ pub enum ReportPhrase {
     Waiting(u16),
     /// The number of a forward follows.
     ForwardsTo,
-    /// This forward has ended.
     ForwardEnded,
-    /// All forwards have ended.
     ForwardsEnded,
     /// The phone does not ring.
     Silent,
@@ -80,14 +68,12 @@ pub enum ReportPhrase {
     Rings,
     /// A name of the site. A voice speaks it, or else its place in the site is said.
     Name {
-        /// The name.
         text: String,
         /// Its place, from 1.
         place: u16,
     },
     /// A number, digit by digit.
     Digits(String),
-    /// Follow Me is on, or off.
     FollowMe(bool),
     /// The business hours are closed.
     NightModeOn,

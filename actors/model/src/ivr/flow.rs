@@ -75,19 +75,15 @@ pub struct ScriptRun {
     pub canaries: Vec<CanaryChoice>,
 }
 
-/// The answer of a caller to a prompt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MenuAnswer {
     /// None: the prompt is over, and the time in which a key could be pressed, or something could be
     /// looked up.
     Silence,
-    /// A key of a menu.
     Key(DtmfDigit),
-    /// Digits of a question.
     Digits(String),
     /// A secret code, of which nothing else is known.
     Code {
-        /// It was the right one.
         is_right: bool,
     },
     /// The values that were looked up for the caller, by name.
@@ -113,7 +109,6 @@ impl MenuAnswer {
     }
 }
 
-/// The keys that answer a prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedInput {
     /// None: the caller only has to hear it.
@@ -140,7 +135,6 @@ pub enum ExpectedInput {
     LookUp,
 }
 
-/// The next thing for a caller in a menu or flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IvrAction {
     /// A prompt: [`ScriptRun::current_prompt`] says which.
@@ -164,18 +158,14 @@ pub enum IvrAction {
 pub struct IvrTransition {
     /// The keys as the record of the call names them; `None` if they chose nothing, or are secret.
     pub chosen: Option<String>,
-    /// The next thing for the caller.
     pub next: IvrAction,
 }
 
 /// A caller's stay in a menu or flow, for the record of the call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MenuVisit {
-    /// The menu or flow.
     pub script: Script,
-    /// The party.
     pub party: LegRole,
-    /// When it came.
     pub from: TimeMs,
     /// When it left; `None` while it is there.
     pub to: Option<TimeMs>,
@@ -305,7 +295,6 @@ impl ScriptRun {
         path
     }
 
-    /// The keys that answer the present prompt.
     pub fn expected_input(&self, site: &Site) -> ExpectedInput {
         if let Some(dial) = self.direct_dial(site) {
             return ExpectedInput::DirectDial(dial);
@@ -338,7 +327,6 @@ impl ScriptRun {
         }
     }
 
-    /// The caller has answered the present prompt.
     pub fn handle_input(
         &mut self,
         site: &Site,

@@ -15,13 +15,11 @@ pub const JOINT: &str = "+";
 /// The rules for whole numbers. Their `-x` and `x.x` say the sign and the decimals of all values.
 pub const NUMBER: &str = "number";
 
-/// A mistake in the text of rules.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
 pub struct NumberRuleError {
     /// Its line, from 1.
     pub line: usize,
-    /// The reason why it is wrong.
     pub what: String,
 }
 
@@ -120,7 +118,6 @@ impl<'t> NumberRules<'t> {
         }
     }
 
-    /// True if there are rules of this name.
     pub fn has_set(&self, set: &str) -> bool {
         self.sets.contains_key(set)
     }
@@ -207,7 +204,6 @@ impl<'t> Set<'t> {
         Ok(())
     }
 
-    /// The rule for a number.
     fn rule(&self, number: u64) -> Option<&Rule<'t>> {
         let behind = self.rules.partition_point(|rule| rule.base <= number);
         self.rules.get(behind.checked_sub(1)?)
@@ -284,7 +280,6 @@ fn sets_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     names.collect()
 }
 
-/// The words that stand in these parts.
 fn words_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     let words = parts.iter().flat_map(|part| match part {
         Part::Word(word) => vec![*word],

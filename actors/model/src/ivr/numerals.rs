@@ -22,7 +22,6 @@ fn read(rules: &'static str) -> NumberRules<'static> {
     NumberRules::parse(rules).expect("a test reads these rules, which are part of the program")
 }
 
-/// The built-in rules of a language.
 pub fn built_in_rules(language: Language) -> &'static NumberRules<'static> {
     match language {
         Language::En | Language::Pack(_) => &ENGLISH,
@@ -32,7 +31,6 @@ pub fn built_in_rules(language: Language) -> &'static NumberRules<'static> {
 
 /// A source of number rules: a built-in language, or the rules of a prompt pack.
 pub trait Numerals<'t>: Copy {
-    /// The rules.
     fn rules(&self) -> &NumberRules<'t>;
 }
 
@@ -68,7 +66,6 @@ pub fn quantity<'t>(
     words
 }
 
-/// The words of a number.
 pub fn number<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
     by_rules(language, NUMBER, n)
 }

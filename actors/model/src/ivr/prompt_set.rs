@@ -19,13 +19,11 @@ pub struct CustomPromptSet {
     pub words: BTreeMap<String, CustomPrompt>,
 }
 
-/// A word of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnWord")]
 pub struct CustomPrompt {
     /// The word in writing.
     pub text: String,
-    /// Its sound.
     pub sound: BlobId,
 }
 

@@ -8,12 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::numerals::{Numerals, number, quantity};
 use crate::site::NamePart;
 
-/// A language the exchange speaks.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum Language {
-    /// English.
     #[default]
     En,
     /// Mandarin.
@@ -83,18 +81,15 @@ impl DtmfDigit {
         u8::try_from(c).ok().filter(|_| known).map(Self)
     }
 
-    /// Its character.
     pub fn as_char(self) -> char {
         char::from(self.0)
     }
 
-    /// The digit it stands for.
     fn digit(self) -> Option<u64> {
         self.as_char().to_digit(10).map(u64::from)
     }
 }
 
-/// An announcement to a caller or agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Announcement {
     /// The caller's place in the queue, and the keys that work there.
@@ -109,13 +104,11 @@ pub enum Announcement {
     TargetFailed(CallFailure),
     /// The target failed, and the call ends.
     CallFailed(CallFailure),
-    /// The caller dialled no valid extension.
     InvalidExtension,
     /// Dial-by-name asks for letters.
     DirectorySearch(NamePart),
     /// The options after a name.
     DirectoryChoice,
-    /// No name matches.
     DirectoryNoMatch,
     /// The caller skipped the last match.
     DirectoryNoMore,
@@ -123,9 +116,7 @@ pub enum Announcement {
     PinAsked,
     /// The last PIN was wrong, and another one is to be typed. The number of wrong ones tells it from those before.
     PinWrong(u32),
-    /// No right PIN has come, and the call ends.
     PinRefused,
-    /// The conference room is full.
     RoomFull,
     /// No node that is up has the sound that was to be played.
     SoundMissing,
@@ -139,19 +130,14 @@ pub enum Announcement {
     OptedOut,
     /// To an outside number: which digits accept and decline the call.
     ConfirmCall,
-    /// The introduction to the echo test.
     EchoIntro,
     /// The PIN prompt of a room where only moderators have one.
     ModeratorPinAsked,
     /// The conference waits for a moderator.
     RoomWaiting,
-    /// The room is locked.
     RoomLocked,
-    /// The room is unlocked.
     RoomUnlocked,
-    /// The listener is muted.
     Muted,
-    /// The listener is unmuted.
     Unmuted,
     /// All but the moderators are muted.
     AllMuted,
@@ -185,7 +171,6 @@ pub enum CallFailure {
 }
 
 impl CallFailure {
-    /// Classifies a SIP status.
     pub fn from_status(status: u16) -> Self {
         match status {
             486 | 600 | 603 => Self::Busy,
@@ -203,7 +188,6 @@ impl CallFailure {
     }
 }
 
-/// The content of an announcement to a waiting caller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 // The description of encodings knows it by this name.
 #[serde(rename = "Standing")]
@@ -222,7 +206,6 @@ pub struct QueueAnnouncement {
 }
 
 impl QueueAnnouncement {
-    /// True when there is nothing to say.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -231,7 +214,6 @@ impl QueueAnnouncement {
 /// The name of a recording.
 pub type PromptToken = &'static str;
 
-/// The words of an announcement.
 pub fn announcement_prompts<'t>(
     language: impl Numerals<'t>,
     announcement: &Announcement,

@@ -11,10 +11,8 @@ use super::speech::{Announcement, Language};
 use super::value::{ValueKind, format_for_tts};
 use crate::ids::BlobId;
 
-/// A text of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TextSpec {
-    /// The voice that the site names, if it names one.
     pub voice: Option<String>,
     /// The language of its recorded words; `None` if there are none in its language.
     pub language: Option<Language>,
@@ -22,11 +20,9 @@ pub struct TextSpec {
     /// words, or a voice reads them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_words: Option<String>,
-    /// Its parts, in order.
     pub parts: Vec<TextPart>,
 }
 
-/// A part of such a text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TextPart {
     /// Words that are always the same.
@@ -38,7 +34,6 @@ pub enum TextPart {
     },
     /// A value of the call.
     Value {
-        /// Its name.
         name: String,
         /// How it is said.
         kind: ValueKind,
@@ -48,7 +43,6 @@ pub enum TextPart {
 /// A text as one caller hears it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpokenText {
-    /// The voice that the site names, if it names one.
     pub voice: Option<String>,
     /// The language of its recorded words; `None` if there are none in its language.
     pub language: Option<Language>,
@@ -56,20 +50,15 @@ pub struct SpokenText {
     /// words, or a voice reads them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_words: Option<String>,
-    /// Its parts, in order.
     pub parts: Vec<SpokenPart>,
 }
 
-/// A part of such a text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SpokenPart {
-    /// A sound of the site.
     Sound(BlobId),
-    /// A value, and how it is said.
     Value(ValueKind, String),
     /// A system prompt.
     Announcement(Language, Announcement),
-    /// A person's name.
     Name {
         /// The text for TTS.
         name: String,
@@ -79,7 +68,6 @@ pub enum SpokenPart {
 }
 
 impl TextSpec {
-    /// The values in it, by name.
     pub fn variable_names(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             TextPart::Fixed { .. } => None,

@@ -19,7 +19,6 @@ pub enum ValueKind {
     Text,
     /// Digit by digit, and letter by letter.
     Digits,
-    /// As a number.
     Number,
     /// As an amount of money: in its own currency if it names one, or else in this one, or else in that of
     /// the language.
@@ -44,7 +43,6 @@ impl ValueKind {
         ("time", Self::Time),
     ];
 
-    /// The kind that a word in the site file names.
     pub fn parse(word: &str) -> Option<Self> {
         let found = Self::WORDS.into_iter().find(|(known, _)| *known == word);
         found.map(|(_, kind)| kind)
@@ -54,11 +52,8 @@ impl ValueKind {
 /// A currency whose words are recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Currency {
-    /// Dollars of the United States.
     Usd,
-    /// Euros.
     Eur,
-    /// Yuan of China.
     Cny,
 }
 

@@ -2,7 +2,6 @@
 
 use strowger_types::backoff::Backoff;
 
-/// Consecutive failures that open a breaker.
 pub const BREAKER_FAILURES: usize = 3;
 
 /// Failed items that a breaker remembers; the oldest is dropped.

@@ -38,7 +38,6 @@ pub const PARKED_CONVERSATIONS: usize = 20_000;
 pub const PENDING_MS: u64 = 14 * super::DAY_MS;
 /// The default time that an assignment waits for its agent. It spans a weekend.
 pub const ASSIGNMENT_MS: u64 = 3 * super::DAY_MS;
-/// The longest snooze.
 pub const SNOOZE_MS_MAX: u64 = 366 * super::DAY_MS;
 /// Messages that a merge moves. One log entry rewrites them all.
 pub const MERGED_MESSAGES: u32 = 200;

@@ -1,6 +1,5 @@
 //! Timeouts of faxes.
 
-/// How long a recipient may ring.
 pub const FAX_RING_MS: u64 = 60_000;
 /// The longest fax call: 100 pages at 9,600 bit/s.
 pub const FAX_CALL_MS: u64 = 7_200_000;

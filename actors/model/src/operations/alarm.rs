@@ -9,7 +9,6 @@ use crate::time::TimeMs;
 /// The latest acknowledgement of the alarms with one code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcknowledgementRow {
-    /// The alarm code.
     pub code: String,
     /// The name of the token; set when it is applied.
     pub by: String,

@@ -28,7 +28,6 @@ named_enum! {
     }
 }
 
-/// One thing that is wrong with a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Condition")]
 pub struct NodeAlarm {
@@ -36,7 +35,6 @@ pub struct NodeAlarm {
     pub code: String,
     /// The thing it is about, such as an address; tells conditions of one code apart.
     pub key: String,
-    /// How bad it is.
     pub severity: Severity,
     /// The fault, in words.
     pub what: String,

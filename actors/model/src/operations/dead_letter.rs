@@ -14,7 +14,6 @@ pub const DEAD_LETTERS_MAX: usize = 10_000;
 pub enum Delivery {
     /// A webhook event.
     Event {
-        /// The receiver.
         webhook: WebhookName,
         /// The client to which the webhook was limited.
         client: Option<ClientName>,
@@ -25,7 +24,6 @@ pub enum Delivery {
     },
     /// A call record for a CRM.
     Call {
-        /// The receiver.
         crm: CrmName,
         /// The call, whose CDR has the content.
         call: CallId,
@@ -47,9 +45,7 @@ impl Delivery {
 pub struct DeadLetterRow {
     /// Rises with the log.
     pub id: u64,
-    /// The tenant.
     pub tenant: TenantId,
-    /// The message.
     pub delivery: Delivery,
     /// The receiver's last response.
     pub reason: String,
@@ -59,7 +55,6 @@ pub struct DeadLetterRow {
     pub is_resending: bool,
 }
 
-/// A change of the list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeadLetterChange {
     /// A receiver has rejected a message with this reason.

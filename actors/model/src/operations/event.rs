@@ -4,14 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::TimeMs;
 
-/// A value in an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
-    /// A text.
     Text(String),
-    /// A number.
     Number(u64),
-    /// Nothing.
     Absent,
 }
 
@@ -48,7 +44,6 @@ pub struct EventRow {
     pub kind: String,
     /// Id of the thing it is about.
     pub entity: String,
-    /// Further fields.
     pub fields: Vec<(String, Value)>,
 }
 

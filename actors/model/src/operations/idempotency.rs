@@ -22,7 +22,6 @@ pub struct KeyedRequest {
 /// Data that only the holder of the token and key can decrypt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedPayload {
-    /// The ciphertext.
     #[serde(with = "crate::encoding::bytes")]
     pub bytes: Vec<u8>,
     /// It may contain customer data. It cannot be searched, so every erasure deletes it.
@@ -32,7 +31,6 @@ pub struct SealedPayload {
 /// Marks a command as a step of a request, which is applied at most once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyedStep {
-    /// The request.
     pub request: KeyedRequest,
     /// Unique within the request, and the same in its retries.
     pub id: u64,
@@ -45,11 +43,9 @@ pub struct KeyedStep {
 pub struct KeyedResponse {
     /// Whose quota the key counts against.
     pub author: Author,
-    /// The request.
     pub request: KeyedRequest,
     /// How many steps the response accounts for.
     pub steps: u64,
-    /// The HTTP status.
     pub status: u16,
     /// `None` if it is too large to store.
     pub response: Option<SealedPayload>,
@@ -64,7 +60,6 @@ pub struct JournalledStep {
     pub reply: Option<Reply>,
 }
 
-/// A request with an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IdempotencyRow {
     /// Minted, so rows are in order of age.
@@ -83,7 +78,6 @@ pub struct IdempotencyRow {
     pub checkpoint: Option<SealedPayload>,
     /// The HTTP status, once the request is complete.
     pub status: Option<u16>,
-    /// Its response.
     pub response: Option<SealedPayload>,
 }
 

@@ -81,14 +81,12 @@ impl JobState {
 /// The jobs of one kind for one target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct QueueId {
-    /// Their kind.
     pub kind: JobKind,
     /// The webhook, CRM, report, endpoint, node or account.
     pub target: String,
 }
 
 impl QueueId {
-    /// The queue of a target.
     pub fn new(kind: JobKind, target: &str) -> Self {
         Self {
             kind,
@@ -114,7 +112,6 @@ impl QueueId {
         }
     }
 
-    /// A job's row, if it has one.
     pub fn row(&self, rows: &(impl RowsRead + ?Sized), item: &str) -> Option<JobRow> {
         let read = |is_open| rows.get(Table::Job, &self.row_key(is_open, item));
         decode_row(&read(true).or_else(|| read(false))?)
@@ -155,7 +152,6 @@ pub struct Job {
     pub entity: String,
     /// The jobs of a lane run one at a time, in the order of their items.
     pub lane: Option<u64>,
-    /// The attempts that it has spent.
     pub attempts: u32,
 }
 
@@ -170,7 +166,6 @@ impl Job {
         }
     }
 
-    /// Puts it in a lane.
     #[must_use]
     pub fn in_lane(self, lane: u64) -> Self {
         Self {
@@ -218,9 +213,7 @@ impl Job {
 /// A job's state after an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobStatus {
-    /// The job.
     pub job: Job,
-    /// Its state.
     pub state: JobState,
     /// Its last error; may be empty.
     pub error: String,
@@ -240,18 +233,14 @@ impl JobStatus {
     }
 }
 
-/// A stored job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobRow {
     /// Minted with the row; its dead letter id.
     pub id: u64,
-    /// Its queue.
     pub queue: QueueId,
-    /// Its status.
     pub status: JobStatus,
     /// The start of its retention period.
     pub created_at: TimeMs,
-    /// The time of the status.
     pub updated_at: TimeMs,
     /// It has left its source, so only this row remembers it.
     pub is_detached: bool,
@@ -262,7 +251,6 @@ pub struct JobRow {
 }
 
 impl JobRow {
-    /// Its stored key.
     pub fn key(&self) -> Vec<u8> {
         self.queue
             .row_key(self.status.state.is_open(), &self.status.job.item)
@@ -291,7 +279,6 @@ pub fn webhook_of<'s>(site: &'s Site, queue: &QueueId) -> Option<&'s WebhookSpec
 /// The summary of a queue's rows, which is held in memory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobQueueRow {
-    /// The queue.
     pub id: QueueId,
     /// Its failed and unknown jobs.
     pub dead_letters: u64,
@@ -320,7 +307,6 @@ pub struct RemovedWebhook {
     pub until: u64,
 }
 
-/// A change of a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobChange {
     /// From the runner: a claim or an error. It is refused once the job is final.

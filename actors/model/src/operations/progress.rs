@@ -31,9 +31,7 @@ impl fmt::Display for ClusterJob {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ProgressRow")]
 pub struct JobCursor {
-    /// The tenant of the site that has it.
     pub tenant: TenantId,
-    /// The duty.
     pub duty: ClusterJob,
     /// Of a report: the end of the last period, ms since 1970. Of a webhook: the log index of the
     /// last event that needs no more sending.
@@ -47,13 +45,11 @@ pub struct JobCursor {
 }
 
 impl JobCursor {
-    /// Its key.
     pub fn key(&self) -> (TenantId, ClusterJob) {
         (self.tenant.clone(), self.duty.clone())
     }
 }
 
-/// The duties that a site gives the cluster.
 pub fn site_jobs(site: &Site) -> impl Iterator<Item = ClusterJob> {
     let reports = site.reports.keys().cloned().map(ClusterJob::Report);
     let webhooks = site.webhooks.keys().cloned().map(ClusterJob::Webhook);

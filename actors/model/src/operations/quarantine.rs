@@ -30,7 +30,6 @@ pub struct QuarantineRow {
 /// A series of panics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Panics {
-    /// Its length.
     pub count: u32,
     /// The log index of the last one.
     pub index: u64,

@@ -22,7 +22,6 @@ use crate::voicemail::pin::VoicemailPinRow;
 pub struct Removal {
     /// The first site version without the owner.
     pub version: u64,
-    /// When it was applied.
     pub at: TimeMs,
 }
 
@@ -31,9 +30,7 @@ pub struct Removal {
 pub struct RemovedRow {
     /// Its id; ids rise with the log.
     pub id: u64,
-    /// The tenant.
     pub tenant: TenantId,
-    /// The change that removed it.
     pub removal: Removal,
     /// The row as it was.
     pub content: RemovedContent,

@@ -37,7 +37,6 @@ impl fmt::Display for HeldWork {
 /// What is held since the last restore. It returns to the default when the last item is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreHold {
-    /// The time of the restore.
     pub at: TimeMs,
     /// Its log index. Ids up to here come from the backup.
     pub index: u64,

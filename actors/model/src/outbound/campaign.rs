@@ -38,13 +38,11 @@ impl TaskCounts {
         }
     }
 
-    /// Counts a task.
     pub fn add(&mut self, task: &Task) {
         *self.of_state(&task.state) += 1;
         self.reached += u64::from(task.is_reached);
     }
 
-    /// Counts a task no more, because it counts elsewhere from now on.
     pub fn remove(&mut self, task: &Task) {
         let state = self.of_state(&task.state);
         *state = state.saturating_sub(1);
@@ -56,7 +54,6 @@ impl TaskCounts {
         self.due + self.dialling + self.again
     }
 
-    /// All tasks.
     pub fn total(&self) -> u64 {
         self.remaining() + self.done + self.never
     }
@@ -68,9 +65,7 @@ impl TaskCounts {
 #[serde(default)]
 #[serde(rename = "Round")]
 pub struct ListScan {
-    /// When it began.
     pub begun_at: TimeMs,
-    /// When it ended; `None` while it goes on.
     pub ended_at: Option<TimeMs>,
     /// The last customer who was looked at.
     pub after: Option<CustomerId>,
@@ -82,12 +77,9 @@ pub struct ListScan {
     pub rule: String,
 }
 
-/// A campaign at work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CampaignRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// Its name in the site file.
     pub name: CampaignName,
     /// Nobody gets its tasks until somebody resumes it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -98,10 +90,8 @@ pub struct CampaignRow {
     /// The calls that campaigns with the same agents owe it, in millionths.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub credit: i64,
-    /// The state of predictive dialling.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerState,
-    /// Its figures.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: TaskCounts,
     /// The day of the last call, as a number that rises.
@@ -113,7 +103,6 @@ pub struct CampaignRow {
     /// The last look at all customers; `None` if there was none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round: Option<ListScan>,
-    /// Its results.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub responses: ResponseCounts,
     /// Its pacing, if it is agentless.
@@ -128,7 +117,6 @@ pub struct CampaignRow {
 }
 
 impl CampaignRow {
-    /// A campaign without tasks.
     pub fn new(tenant: TenantId, name: CampaignName) -> Self {
         Self {
             tenant,
@@ -148,12 +136,10 @@ impl CampaignRow {
         }
     }
 
-    /// Calls on this day so far.
     pub fn calls_on(&self, day: u32) -> u32 {
         if self.day == day { self.calls } else { 0 }
     }
 
-    /// Counts a call on this day.
     pub fn count_call(&mut self, day: u32) {
         (self.day, self.calls) = (day, self.calls_on(day).saturating_add(1));
     }

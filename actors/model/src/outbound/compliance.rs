@@ -14,7 +14,6 @@ use crate::limits::COMPLIANCE_DAYS;
 use crate::outbound::pacing::CallProfile;
 use crate::ports::{RowsRead, Table};
 
-/// How far a call of a predictive campaign has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fate")]
 pub enum PredictiveCallStatus {
@@ -22,7 +21,6 @@ pub enum PredictiveCallStatus {
     Reserved,
     /// A surplus call that no person is known to have answered.
     Ringing,
-    /// An answering machine was detected.
     Machine,
     /// The callee has answered, and has heard neither an agent nor the message in time.
     Waiting,
@@ -46,7 +44,6 @@ pub struct DialerState {
     pub surplus: BTreeSet<CallId>,
     /// Those whose callee is waiting for one, oldest first.
     pub waiting: Vec<CallId>,
-    /// The latest call.
     pub last_call: Option<CallId>,
     /// The input of the pacing model.
     pub profile: CallProfile,
@@ -87,7 +84,6 @@ impl DialerState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ComplianceRow {
-    /// The day.
     pub day: u32,
     /// The first day of its period.
     pub period: u32,
@@ -132,7 +128,6 @@ pub fn read_compliance(
     days.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
-/// The key of a campaign's day.
 pub fn compliance_key(campaign: &(TenantId, CampaignName), day: u32) -> Vec<u8> {
     let mut key = campaign_prefix(campaign);
     key.extend(day.to_be_bytes());

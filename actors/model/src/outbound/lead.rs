@@ -49,7 +49,6 @@ pub struct Lead {
     /// The [`id_hash`] by which it is indexed. It is stored because an erasure may redact the ID.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub id_hash: Option<u64>,
-    /// The person's name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub name: String,
     /// Its status in the file.
@@ -144,7 +143,6 @@ impl Lead {
         Some(lines.collect::<Vec<_>>().join(" ")).filter(|value| !value.is_empty())
     }
 
-    /// The bytes of its texts.
     pub fn text_bytes(&self) -> usize {
         let cells = self.columns.iter().flat_map(|(name, value)| [name, value]);
         let own = [&self.external_id, &self.name, &self.status];

@@ -19,17 +19,12 @@ use crate::time::TimeMs;
 /// The list of leads that are loaded without naming one.
 pub const DEFAULT_LIST: &str = "default";
 
-/// The key of a list.
 pub type ListKey = (TenantId, CampaignName, ListId);
 
-/// A campaign's lead list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadList {
-    /// Its id.
     pub id: ListId,
-    /// The tenant.
     pub tenant: TenantId,
-    /// The campaign.
     pub campaign: CampaignName,
     /// Its name within the campaign.
     pub name: String,
@@ -39,7 +34,6 @@ pub struct LeadList {
     pub is_paused: bool,
     /// When its open leads are closed.
     pub expires_at: Option<TimeMs>,
-    /// When it was created.
     pub created_at: TimeMs,
     /// When it or a lead was last changed.
     pub changed_at: TimeMs,
@@ -72,7 +66,6 @@ pub struct ListCounts {
     pub tasks: TaskCounts,
     /// Leads with at least one attempt.
     pub attempted: u64,
-    /// Converted leads.
     pub converted: u64,
     /// Leads by [`Task::lead_result`].
     pub results: BTreeMap<String, u64>,
@@ -96,13 +89,11 @@ pub struct Lane {
 /// A bulk operation, which visits a list's leads in steps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListSweep {
-    /// What it does.
     pub action: SweepAction,
     /// The line and id of the last visited lead.
     pub after: Option<(u64, TaskId)>,
 }
 
-/// What a [`ListSweep`] does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SweepAction {
     /// Reopens the selected leads.
@@ -126,10 +117,8 @@ pub struct RecycleFilter {
     pub statuses: Vec<String>,
 }
 
-/// Why a list operation is refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ListError {
-    /// The list has expired.
     #[error("list {0} has expired")]
     Expired(String),
     /// A bulk operation is running.
@@ -144,7 +133,6 @@ pub enum ListError {
 }
 
 impl LeadList {
-    /// An empty list.
     pub fn new((tenant, campaign, id): ListKey, name: String, now: TimeMs) -> Self {
         Self {
             id,
@@ -168,7 +156,6 @@ impl LeadList {
         }
     }
 
-    /// Its key.
     pub fn list_key(&self) -> ListKey {
         (self.tenant.clone(), self.campaign.clone(), self.id)
     }
@@ -267,7 +254,6 @@ impl Lane {
 }
 
 impl ListCounts {
-    /// Counts a lead.
     pub fn add(&mut self, task: &Task) {
         self.tasks.add(task);
         self.adjust(task, 1);
@@ -295,7 +281,6 @@ impl ListCounts {
 }
 
 impl Task {
-    /// The key of its list.
     pub fn list_key(&self) -> Option<ListKey> {
         let id = self.lead.list?;
         Some((self.tenant.clone(), self.campaign.clone(), id))

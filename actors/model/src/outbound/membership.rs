@@ -11,7 +11,6 @@ use crate::outbound::task::Task;
 /// A lead's row on a list that does not currently dial it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// The list.
     pub list: ListId,
     /// Its line in the file.
     pub line: u64,
@@ -19,7 +18,6 @@ pub struct Membership {
     pub external_id: String,
     /// The index key of that ID.
     pub id_hash: Option<u64>,
-    /// The person's name.
     pub name: String,
     /// The numbers to dial, the primary first.
     pub numbers: Vec<E164>,

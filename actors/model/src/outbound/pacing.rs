@@ -34,7 +34,6 @@ pub struct CallProfile {
 }
 
 impl CallProfile {
-    /// Adds a call that rang for so long.
     pub fn add_ring(&mut self, ring_ms: u64, is_answered: bool) {
         let bucket = usize::try_from(ring_ms / BUCKET_MS).unwrap_or(BUCKETS);
         let histogram = if is_answered {
@@ -59,7 +58,6 @@ impl CallProfile {
         (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
     }
 
-    /// Adds a conversation.
     pub fn add_talk(&mut self, talk_ms: u64) {
         let mean = if self.talk_ms == 0 {
             talk_ms
@@ -114,19 +112,14 @@ impl Model {
 /// Something that occupies an agent of the pool, or may soon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PacingLoad {
-    /// An agent in wrap-up.
     WrapUp {
-        /// Its remaining time.
         left_ms: u64,
     },
-    /// An agent on a call.
     Talking {
-        /// The wrap-up time that follows.
         wrap_ms: u64,
     },
     /// A surplus call.
     Ringing {
-        /// How long it has rung.
         age_ms: u64,
     },
 }

@@ -18,16 +18,13 @@ use crate::site::{ContentSpec, VariantSpec};
 use crate::time::TimeMs;
 use crate::trunk::splitmix64;
 
-/// The variable with the recipient's name.
 pub const NAME: &str = "name";
-/// The variable with the recipient's e-mail address.
 pub const EMAIL: &str = "email";
 /// The variable with the appointment, as `2026-12-24 15:30`.
 pub const APPOINTMENT: &str = "appointment";
 /// The variable with the result of answering-machine detection.
 pub const AMD: &str = "amd";
 const TASK: &str = "task";
-/// The variable with the A/B variant.
 pub const VARIANT: &str = "variant";
 const OFFER: &str = "offer";
 /// Variables that `fields` cannot redefine.
@@ -69,7 +66,6 @@ pub fn campaign_email(profile: &Profile, level: u32) -> Option<String> {
     own.or_else(|| emails(profile).pop_first())
 }
 
-/// True for an [`address_key`].
 pub fn is_address_key(number: E164) -> bool {
     u64::from_be_bytes(number.to_be_bytes()) / 1_000_000_000_000 == 999
 }

@@ -30,18 +30,15 @@ named_enum! {
 /// The SMS or e-mail of a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskMessage {
-    /// The message.
     pub id: MessageId,
     /// When it entered the outbox.
     pub at: TimeMs,
-    /// Its delivery status.
     pub status: MessageStatus,
     /// It has had a temporary error of its own, such as greylisting.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_deferred: bool,
 }
 
-/// What came of one task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskResponse {
@@ -57,30 +54,23 @@ pub struct TaskResponse {
     pub survey: Option<SurveyStatus>,
     /// The cells that a complete response counts in. A free answer counts in `question=`.
     pub cells: BTreeSet<String>,
-    /// Its message.
     pub message: Option<TaskMessage>,
 }
 
 /// Tasks at each step towards a conversion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Funnel {
-    /// Attempted.
     pub attempted: u64,
-    /// Reached.
     pub reached: u64,
     /// Reached and converted.
     pub converted: u64,
 }
 
-/// The sums of a campaign.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ResponseCounts {
-    /// Converted tasks.
     pub converted: u64,
-    /// By variant.
     pub variants: BTreeMap<String, Funnel>,
-    /// Responses by [`SurveyStatus`].
     pub surveys: BTreeMap<String, u64>,
     /// Complete responses by cell.
     pub cells: BTreeMap<String, u64>,
@@ -104,7 +94,6 @@ pub struct Throttle {
 }
 
 impl Task {
-    /// True if it counts as a conversion.
     pub fn is_converted(&self) -> bool {
         self.is_reached && (self.response.meets_goal || self.response.is_reported)
     }
@@ -152,7 +141,6 @@ impl ResponseCounts {
         }
     }
 
-    /// Complete responses.
     pub fn completes(&self) -> u64 {
         self.surveys
             .get(SurveyStatus::Complete.as_str())

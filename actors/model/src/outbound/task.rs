@@ -28,19 +28,13 @@ use crate::ports::{Rows, RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// How far a task has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskState {
     /// Nobody has called yet.
     #[default]
     Due,
     /// An agent is calling.
-    Dialling {
-        /// The call.
-        call: CallId,
-        /// The agent.
-        agent: AgentId,
-    },
+    Dialling { call: CallId, agent: AgentId },
     /// Somebody has called, and will call again.
     Again,
     /// Nobody will call again for it.
@@ -55,7 +49,6 @@ impl TaskState {
     /// The words of all states, in the order in which a task comes to them.
     pub const WORDS: [&str; 5] = ["due", "dialling", "again", "done", "never"];
 
-    /// The word in lists.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Due | Self::Sending => "due",
@@ -78,11 +71,9 @@ impl TaskState {
 /// A call that an agent has made for a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The call.
     pub call: CallId,
     /// When the agent took the task.
     pub at: TimeMs,
-    /// The number.
     pub number: E164,
     /// The agent; empty if the call had none.
     pub agent: AgentId,
@@ -95,7 +86,6 @@ pub struct Attempt {
     /// Stored from feature level 3; read it through [`Attempt::dial_result`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub result: Option<DialResult>,
-    /// The outcome that the agent has chosen.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,
 }
@@ -103,20 +93,14 @@ pub struct Attempt {
 /// A call that agents have to make for a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
-    /// Its id.
     pub id: TaskId,
-    /// The tenant.
     pub tenant: TenantId,
-    /// The campaign.
     pub campaign: CampaignName,
-    /// The customer to be called.
     pub customer: Option<CustomerId>,
-    /// The number to be called.
     pub number: E164,
     /// The number is the main one of the customer, and changes with it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_main_number: bool,
-    /// How far it has come.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: TaskState,
     /// Nobody calls before this time.
@@ -124,7 +108,6 @@ pub struct Task {
     /// The agent who has promised to call. After a while, others may do it too.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The case for which it is.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
     /// The reason of the call, as the agent reads it; may be empty.
@@ -133,12 +116,9 @@ pub struct Task {
     /// The consent on which the campaign relied when the task was made; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub consent: String,
-    /// When it was made.
     pub made_at: TimeMs,
-    /// Its maker.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub made_by: WrittenBy,
-    /// When it was changed last.
     pub changed_at: TimeMs,
     /// Attempts since the customer last agreed on a time. The campaign says how many there may be.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -176,7 +156,6 @@ pub struct Task {
 }
 
 impl Task {
-    /// The call that is being made for it.
     pub fn call(&self) -> Option<CallId> {
         match &self.state {
             TaskState::Dialling { call, .. } => Some(*call),
@@ -240,18 +219,14 @@ impl Task {
         self.attempts.last()?.outcome.as_deref()
     }
 
-    /// The attempt that was made with a call.
     pub fn attempt_mut(&mut self, call: CallId) -> Option<&mut Attempt> {
         self.attempts.iter_mut().find(|one| one.call == call)
     }
 }
 
-/// The wish for a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTask {
-    /// The campaign.
     pub campaign: CampaignName,
-    /// The customer to be called.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
     /// The number to be called; `None` = the main one of the customer.
@@ -260,7 +235,6 @@ pub struct NewTask {
     /// Nobody calls before this time; `None` = at once.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
-    /// The case for which it is.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
     /// The agent who has promised to call.
@@ -280,16 +254,11 @@ pub struct OptOut {
     /// The client whose list it is on; `None` for the global list.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// The tenant.
     pub tenant: TenantId,
-    /// The number.
     pub number: E164,
-    /// Since when.
     pub at: TimeMs,
-    /// The writer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
-    /// The reason; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
     /// The call in which the customer has said so.
@@ -315,11 +284,8 @@ impl OptOut {
 /// The task for which a call is made, as the call and its record keep it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallTask {
-    /// The task.
     pub id: TaskId,
-    /// The campaign.
     pub campaign: CampaignName,
-    /// The number to be called.
     pub number: E164,
     /// The agent who calls; empty while there is none.
     pub agent: AgentId,
@@ -350,7 +316,6 @@ impl CallTask {
     }
 }
 
-/// The task with this id.
 pub fn read_task(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: TaskId) -> Option<Task> {
     decode_row(&rows.get(Table::Task, &keys::task(tenant, id))?)
 }

@@ -6,7 +6,6 @@ use crate::site::Site;
 /// A state of an extension that a BLF key shows and toggles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlfToggle {
-    /// DND is on.
     Dnd,
     /// An agent is signed in there.
     SignedIn,
@@ -15,7 +14,6 @@ pub enum BlfToggle {
 }
 
 impl BlfToggle {
-    /// All of them.
     pub const ALL: [Self; 3] = [Self::Dnd, Self::SignedIn, Self::NotReady];
 
     /// The feature codes that turn it on and off.

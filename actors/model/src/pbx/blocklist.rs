@@ -20,25 +20,19 @@ impl Cause {
     };
 }
 
-/// A blocklist entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockRow {
-    /// The tenant.
     pub tenant: TenantId,
     /// The callers that it rejects.
     pub pattern: String,
-    /// Free text.
     pub reason: Option<String>,
-    /// Who added it.
     pub added_by: String,
-    /// When.
     pub added_at: TimeMs,
     /// Calls rejected so far.
     pub calls: u64,
 }
 
 impl BlockRow {
-    /// The key of an entry.
     pub fn key_of(tenant: &TenantId, pattern: &str) -> (String, String) {
         (tenant.to_string(), pattern.to_owned())
     }

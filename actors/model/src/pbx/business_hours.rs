@@ -10,7 +10,6 @@ use crate::ids::{Extension, HoursName, TenantId};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// Seven days, ms.
 pub const WEEK_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Minutes of a day: the end of a span that lasts until midnight.
@@ -25,10 +24,8 @@ pub struct Span {
     pub to: u16,
 }
 
-/// A day of the calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Day {
-    /// Year.
     pub year: i16,
     /// Month, from 1.
     pub month: i8,
@@ -45,7 +42,6 @@ pub struct HoursSpec {
     pub week: [Vec<Span>; 7],
     /// Days on which other spans apply; most of these days have none.
     pub holidays: std::collections::BTreeMap<Day, Vec<Span>>,
-    /// Their night mode toggle.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub night: NightModeSpec,
 }
@@ -64,7 +60,6 @@ pub struct NightModeSpec {
 /// When hours are open, worked out so far.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenTimes {
-    /// The hours.
     pub name: HoursName,
     /// Known up to this time.
     pub until: TimeMs,
@@ -75,7 +70,6 @@ pub struct OpenTimes {
 /// An operator's decision that hours are open or closed for a while.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Override {
-    /// Open or closed.
     pub open: bool,
     /// From then on the times apply again.
     pub until: TimeMs,
@@ -84,15 +78,12 @@ pub struct Override {
 /// Opening hours as `apply` knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoursRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// When they are open.
     pub times: OpenTimes,
     /// The last override; without effect once it has passed.
     pub spoken: Option<Override>,
     /// Whether they were open when last looked at. Callbacks follow this.
     pub noted: bool,
-    /// When to look again.
     pub look_at: TimeMs,
     /// How long they have been closed in total.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -116,12 +107,10 @@ impl ClosedTime {
 }
 
 impl HoursRow {
-    /// The override in force.
     pub fn active_override(&self, now: TimeMs) -> Option<Override> {
         self.spoken.filter(|spoken| now < spoken.until)
     }
 
-    /// True when they are open.
     pub fn is_open(&self, now: TimeMs) -> bool {
         match self.active_override(now) {
             Some(spoken) => spoken.open,

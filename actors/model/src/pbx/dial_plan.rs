@@ -134,18 +134,14 @@ impl FeatureCode {
     }
 }
 
-/// Where a call goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Destination {
-    /// To the phones of an extension.
     Extension(Extension),
     /// Into a queue.
     Queue {
-        /// The queue.
         queue: QueueName,
         /// Prompt played once.
         greeting: Option<BlobId>,
-        /// Music while waiting.
         music: Option<BlobId>,
     },
     /// Out over a trunk of the rule that [`outbound_route`] finds.
@@ -157,12 +153,10 @@ pub enum Destination {
     },
     /// To an emergency service, over whatever trunk takes the call.
     Emergency {
-        /// Its number.
         number: String,
     },
     /// A feature code of the phone at this extension.
     Code(FeatureCode, Extension),
-    /// To the members of a ring group.
     Group(GroupName),
     /// Into a menu, flow or mailbox.
     Script(Script),

@@ -9,7 +9,6 @@ use crate::limits;
 use crate::pbx::forwarding::ForwardWhen;
 use crate::time::TimeMs;
 
-/// An extension's Follow Me settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct FollowMe {
     /// Whether it is on. The other settings are kept while it is off.
@@ -18,7 +17,6 @@ pub struct FollowMe {
     pub numbers: Vec<String>,
     /// How long the extension's own phones ring alone, ms.
     pub delay_ms: u64,
-    /// How long the numbers ring, ms.
     #[default(25_000)]
     pub ring_ms: u64,
     /// Outside numbers need answer confirmation.
@@ -33,24 +31,18 @@ pub struct FollowMeChange {
     pub enabled: Option<bool>,
     /// Replaces the list.
     pub numbers: Option<Vec<String>>,
-    /// The delay, ms.
     pub delay_ms: Option<u64>,
-    /// The ring time, ms.
     pub ring_ms: Option<u64>,
-    /// Answer confirmation.
     pub confirm: Option<bool>,
 }
 
-/// Why a [`FollowMeChange`] is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FollowMeError {
     /// It would be on with an empty list.
     #[error("Follow Me has no numbers: set one before turning it on")]
     NoNumbers,
-    /// The list is too long.
     #[error("Follow Me takes at most {} numbers", limits::FOLLOW_ME_NUMBERS)]
     TooManyNumbers,
-    /// A number is listed twice.
     #[error("duplicate Follow Me number {0}")]
     Duplicate(String),
     /// A number leads to no phone, or is barred.
@@ -58,10 +50,8 @@ pub enum FollowMeError {
         "invalid Follow Me number \"{0}\": use another extension, or an outside number that has a route and is not barred"
     )]
     Number(String),
-    /// The delay is out of range.
     #[error("the Follow Me delay must be 0 to {} s", limits::FOLLOW_ME_DELAY_MS_MAX / 1_000)]
     Delay,
-    /// The ring time is out of range.
     #[error("the Follow Me ring time must be {} to {} s", limits::FOLLOW_ME_RING_MS.start() / 1_000, limits::FOLLOW_ME_RING_MS.end() / 1_000)]
     RingTime,
 }
@@ -109,11 +99,9 @@ impl FollowMe {
 /// The progress of a call to an extension with Follow Me.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowMeRing {
-    /// The extension.
     pub extension: Extension,
     /// How the call came there, if it was forwarded.
     pub via: Option<ForwardInfo>,
-    /// When it began to ring.
     pub since: TimeMs,
     /// When the delay ends; `None` once the numbers are dialled.
     pub dial_at: Option<TimeMs>,

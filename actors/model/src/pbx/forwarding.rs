@@ -24,12 +24,9 @@ named_enum! {
     }
 }
 
-/// The settings of an extension for its calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForwardingRow {
-    /// The extension's tenant.
     pub tenant: TenantId,
-    /// The extension.
     pub extension: Extension,
     /// The number to which all calls go.
     pub always: Option<String>,
@@ -43,34 +40,28 @@ pub struct ForwardingRow {
     pub unreachable: Option<String>,
     /// Its phones do not ring; callers find it busy.
     pub do_not_disturb: bool,
-    /// Follow Me.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub follow_me: FollowMe,
 }
 
-/// A change of what an extension forwards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ForwardWish")]
 pub struct ForwardRequest {
     /// Forwards that are not named end.
     pub anew: bool,
-    /// The forwards that change.
     pub changes: Vec<ForwardChange>,
     /// How long phones ring before a call counts as unanswered, ms; `None` leaves it.
     pub no_answer_ms: Option<u64>,
 }
 
-/// A forward that begins, changes or ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForwardChange {
-    /// The calls.
     pub when: ForwardWhen,
     /// The number to which they go; `None` ends the forward.
     pub to: Option<String>,
 }
 
 impl ForwardingRow {
-    /// An extension that has set nothing.
     pub fn new(tenant: TenantId, extension: Extension) -> Self {
         Self {
             tenant,
@@ -85,7 +76,6 @@ impl ForwardingRow {
         }
     }
 
-    /// The number to which such calls go.
     pub fn target_for(&self, when: ForwardWhen) -> Option<&str> {
         let to = match when {
             ForwardWhen::Always => &self.always,
@@ -107,7 +97,6 @@ impl ForwardingRow {
             && self.follow_me == FollowMe::default()
     }
 
-    /// Changes the forwards.
     pub fn apply(&mut self, wish: ForwardRequest) {
         if wish.anew {
             let kept = (self.do_not_disturb, std::mem::take(&mut self.follow_me));

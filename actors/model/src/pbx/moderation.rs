@@ -17,7 +17,6 @@ pub const MUTE_ALL: &str = "*5";
 /// A moderated conference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moderation {
-    /// The language of its prompts.
     pub language: Language,
     /// Everybody in the room.
     pub seats: BTreeMap<LegId, Seat>,
@@ -29,7 +28,6 @@ pub struct Moderation {
     pub is_all_muted: bool,
 }
 
-/// A party of a moderated conference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
     /// It entered the moderator PIN.

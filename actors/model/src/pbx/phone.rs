@@ -32,18 +32,14 @@ impl fmt::Display for PhoneName {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FailingRow")]
 pub struct UnreachablePhoneRow {
-    /// The phone's tenant.
     pub tenant: TenantId,
-    /// The phone.
     pub phone: PhoneName,
     /// Its last answer, a SIP status; 408 if there was none.
     pub status: u16,
-    /// Since when.
     pub since: TimeMs,
 }
 
 impl UnreachablePhoneRow {
-    /// Why, in words.
     pub fn reason(&self) -> String {
         match self.status {
             408 => String::from("phone does not answer"),

@@ -16,9 +16,7 @@ use crate::time::TimeMs;
 /// A phone as an administrator describes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneSpec {
-    /// Its hardware address.
     pub mac: Mac,
-    /// The company it belongs to.
     pub tenant: TenantId,
     /// The extensions of its lines, in order.
     pub extensions: Vec<Extension>,
@@ -103,9 +101,7 @@ impl PhoneSpec {
 /// A phone that gets its settings from the exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneRow {
-    /// Its properties.
     pub spec: PhoneSpec,
-    /// When it was added.
     pub added_at: TimeMs,
     /// The name of the token with which it was added.
     pub added_by: String,
@@ -115,13 +111,10 @@ pub struct PhoneRow {
     pub fetched: Option<PasswordFetch>,
 }
 
-/// A password was given out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fetch")]
 pub struct PasswordFetch {
-    /// When.
     pub at: TimeMs,
-    /// To this address.
     pub from: IpAddr,
 }
 

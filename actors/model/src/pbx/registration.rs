@@ -20,7 +20,6 @@ pub struct Binding {
     pub call_id: String,
     /// CSeq of that REGISTER.
     pub cseq: u32,
-    /// When it ends.
     pub expires_at: TimeMs,
     /// Preference, 0 to 1000 (q = 0.0 to 1.0).
     pub q: u16,
@@ -36,13 +35,11 @@ pub struct Binding {
     /// The session or token of an agent desktop's softphone. The binding ends with it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub token: Option<TokenId>,
-    /// The User-Agent header.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub user_agent: Option<String>,
 }
 
 impl Binding {
-    /// Where a leg to this phone is sent.
     pub fn target(&self) -> LegTarget {
         LegTarget {
             uri: self.contact.clone(),
@@ -86,7 +83,6 @@ impl Binding {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ContactWish")]
 pub struct ContactRequest {
-    /// Contact URI.
     pub contact: String,
     /// Wanted lifetime, s; 0 removes the binding.
     pub expires_s: u32,
@@ -120,18 +116,13 @@ impl ContactRequest {
     }
 }
 
-/// The content of a REGISTER.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
-    /// The extension's tenant.
     pub tenant: TenantId,
-    /// The extension.
     pub extension: Extension,
     /// How it came.
     pub flow: FlowRef,
-    /// Call-ID.
     pub call_id: String,
-    /// CSeq number.
     pub cseq: u32,
     /// Contacts; empty with `remove_all` unset asks for the list only.
     pub contacts: Vec<ContactRequest>,
@@ -142,9 +133,7 @@ pub struct Register {
 /// The contacts of one extension.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegistrationRow {
-    /// The extension's tenant.
     pub tenant: TenantId,
-    /// The extension.
     pub extension: Extension,
     /// Its bindings, oldest first.
     pub bindings: Vec<Binding>,
@@ -152,7 +141,6 @@ pub struct RegistrationRow {
     pub is_crowded: bool,
 }
 
-/// The result of a REGISTER.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterResult {
     /// The contacts of its extension.
@@ -162,7 +150,6 @@ pub struct RegisterResult {
     pub displaced: Option<String>,
 }
 
-/// Why a REGISTER was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegisterRejection {
     /// An older CSeq of the same Call-ID (RFC 3261 §10.3 step 7): answered 500.
@@ -269,7 +256,6 @@ impl RegistrationRow {
         bindings
     }
 
-    /// When the next binding ends.
     pub fn next_expiry(&self) -> Option<TimeMs> {
         self.bindings.iter().map(|binding| binding.expires_at).min()
     }

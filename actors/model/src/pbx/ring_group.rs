@@ -8,7 +8,6 @@ use crate::ids::GroupName;
 /// A ring group whose members ring for a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupRing {
-    /// The group.
     pub name: GroupName,
     /// How many of its members had their turn.
     pub rung: usize,

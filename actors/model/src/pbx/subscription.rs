@@ -59,7 +59,6 @@ impl SubscriptionRow {
         }
     }
 
-    /// Its key.
     pub fn key(&self) -> SubscriptionKey {
         (self.tenant.clone(), self.by.clone(), self.tag.clone())
     }
@@ -74,7 +73,6 @@ impl SubscriptionRow {
     }
 }
 
-/// The content of a SUBSCRIBE.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscribe {
     /// The tenant of both extensions.
@@ -85,11 +83,9 @@ pub struct Subscribe {
     pub tag: String,
     /// The extension that it wants to watch.
     pub watched: Extension,
-    /// The Event header.
     pub event: String,
     /// The service address it came to.
     pub address: IpAddr,
-    /// CSeq number.
     pub cseq: u32,
     /// Lifetime, s; 0 ends the subscription.
     pub expires_s: u32,

@@ -18,11 +18,9 @@ pub struct Transfer {
     pub request: u32,
     /// Extension of that party, or the agent's name at a device without one.
     pub by: String,
-    /// The dialled number.
     pub to: String,
     /// When it was asked for.
     pub at: TimeMs,
-    /// How far it has come.
     pub progress: TransferProgress,
     /// When it had come so far.
     pub since: TimeMs,
@@ -66,7 +64,6 @@ named_enum! {
     }
 }
 
-/// How far a transfer has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Progress")]
 pub enum TransferProgress {
@@ -81,22 +78,16 @@ pub enum TransferProgress {
 /// The latest talk of a call, or the wait for one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Talk {
-    /// The queue it came from.
     pub queue: Option<QueueName>,
-    /// When the call entered that queue.
     pub queued_at: Option<TimeMs>,
-    /// The agent who answered.
     pub agent: Option<AgentId>,
-    /// When it began.
     pub answered_at: Option<TimeMs>,
-    /// How long it lasted.
     pub talk_ms: u64,
 }
 
 /// An agent who talks with the customer without being the call's agent: in a conference, or on a second line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceivingAgent {
-    /// The agent.
     pub agent: AgentId,
     /// The leg to the agent's extension.
     pub leg: LegId,
@@ -132,7 +123,6 @@ impl Transfer {
         self.since.plus(patience)
     }
 
-    /// The report to the phone that asked for it.
     pub fn report(&self) -> TransferReport {
         let status = match self.progress {
             TransferProgress::Rings => 100,

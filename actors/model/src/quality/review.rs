@@ -15,7 +15,6 @@ use crate::time::TimeMs;
 /// The channel of calls.
 pub const VOICE: &str = "voice";
 
-/// What is reviewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "ReviewContact")]
 pub enum Contact {
@@ -111,13 +110,10 @@ impl ReviewState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ReviewedWork")]
 pub struct ReviewedWork {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The contact.
     pub contact: Contact,
     /// [`VOICE`] or a digital channel.
     pub channel: String,
-    /// The agent.
     pub agent: AgentId,
     /// The queue for which the agent handled it.
     pub queue: Option<QueueName>,
@@ -127,9 +123,7 @@ pub struct ReviewedWork {
     pub client: Option<ClientName>,
     /// The contact also involved another client, or the provider's own queues.
     pub is_shared: bool,
-    /// The call's recording.
     pub recording: Option<RecordingId>,
-    /// When the contact began.
     pub started_at: TimeMs,
     /// The contact's talk or handle time.
     pub duration_ms: u64,
@@ -138,15 +132,11 @@ pub struct ReviewedWork {
 /// A completed scorecard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evaluation {
-    /// The reviewer.
     pub by: String,
-    /// When it was submitted.
     pub at: TimeMs,
-    /// The ratings.
     pub answers: CriterionRatings,
     /// Their result.
     pub grade: Grade,
-    /// Overall feedback.
     pub feedback: String,
 }
 
@@ -157,11 +147,9 @@ pub struct ReviewComment {
     pub id: u64,
     /// The reviewer or keyword rule.
     pub by: String,
-    /// When it was added.
     pub at: TimeMs,
     /// Milliseconds into the recording, or a message's sequence number.
     pub position: Option<u64>,
-    /// The text.
     pub text: String,
 }
 
@@ -170,7 +158,6 @@ pub struct ReviewComment {
 pub struct ReviewReply {
     /// The agent or reviewer.
     pub by: String,
-    /// When it was sent.
     pub at: TimeMs,
     /// The state it led to: `Scored` for a reviewer's reply.
     pub state: ReviewState,
@@ -181,19 +168,13 @@ pub struct ReviewReply {
 /// A review or calibration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReviewRow {
-    /// Its id.
     pub id: ReviewId,
-    /// What is reviewed.
     pub work: ReviewedWork,
-    /// Why.
     pub origins: BTreeSet<Origin>,
-    /// When it was opened.
     pub opened_at: TimeMs,
-    /// The scorecard's name.
     pub scorecard: String,
     /// The scorecard as it was then.
     pub form: Scorecard,
-    /// Its progress.
     pub state: ReviewState,
     /// The score and its revisions, or one per reviewer in a calibration.
     pub evaluations: Vec<Evaluation>,
@@ -213,7 +194,6 @@ impl ReviewRow {
             .filter(|_| self.state.is_published())
     }
 
-    /// Its result.
     pub fn grade(&self) -> Option<Grade> {
         self.current().map(|evaluation| evaluation.grade)
     }
@@ -240,35 +220,28 @@ impl ReviewRow {
 /// Puts a contact up for review. It joins an existing review of the same agent and scorecard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReviewRequest {
-    /// The contact.
     pub contact: Contact,
     /// By default its last agent.
     pub agent: Option<AgentId>,
     /// By default the client's only scorecard, or else the only shared one.
     pub scorecard: Option<String>,
-    /// The reason.
     pub origin: Origin,
     /// Comments to add, with their positions.
     pub markers: Vec<(u64, String)>,
 }
 
-/// A command of quality management.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReviewChange {
-    /// Opens a review.
     Open(ReviewRequest),
     /// Changes one, as the command's author.
     Act(ReviewId, ReviewAction),
 }
 
-/// A change of a review.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReviewAction {
     /// Submits the scorecard.
     Score {
-        /// The ratings.
         answers: CriterionRatings,
-        /// Overall feedback.
         feedback: String,
         /// It is meant to replace a published score.
         revises: bool,

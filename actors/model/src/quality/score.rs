@@ -15,23 +15,17 @@ use crate::time::TimeMs;
 /// A review's result. It outlives the review.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreRow {
-    /// The review.
     pub review: ReviewId,
     /// When it was first scored.
     pub at: TimeMs,
-    /// The agent.
     pub agent: AgentId,
-    /// The queue.
     pub queue: Option<QueueName>,
-    /// The client.
     pub client: Option<ClientName>,
     /// `voice` or a digital channel.
     pub channel: String,
-    /// The scorecard's name.
     pub scorecard: String,
     /// Who gave the score in force.
     pub reviewer: String,
-    /// The result.
     pub grade: Grade,
     /// The results of the criteria that applied.
     pub criteria: BTreeMap<String, Grade>,
@@ -87,7 +81,6 @@ pub fn scores<R: RowsRead + ?Sized>(
     .take_while(move |score| score.at < to)
 }
 
-/// The totals of some scores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreSum {
     /// Their number.
@@ -101,7 +94,6 @@ pub struct ScoreSum {
 }
 
 impl ScoreSum {
-    /// Counts a score.
     pub fn count(&mut self, grade: Grade) {
         self.reviews += 1;
         self.permille += grade.permille;

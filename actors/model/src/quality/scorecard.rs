@@ -14,12 +14,9 @@ const COMMON_SCALE: u64 = 2_520;
 /// Ratings by criterion; `None` is N/A.
 pub type CriterionRatings = BTreeMap<String, Option<u8>>;
 
-/// A site's quality settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QualitySpec {
-    /// Scorecards by name.
     pub scorecards: BTreeMap<String, Scorecard>,
-    /// Sampling rules by name.
     pub sampling: BTreeMap<String, SamplingRule>,
 }
 
@@ -49,7 +46,6 @@ pub struct Criterion {
     pub title: String,
     /// Guidance for reviewers.
     pub help: String,
-    /// Relative weight.
     #[default(1)]
     pub weight: u16,
     /// The highest rating; 1 is yes or no.
@@ -66,14 +62,11 @@ pub struct Criterion {
 pub struct Grade {
     /// The score, rounded down; 0 after a critical error.
     pub permille: u64,
-    /// It reaches the pass mark.
     pub passed: bool,
-    /// There was a critical error.
     pub critical: bool,
 }
 
 impl Scorecard {
-    /// True if it may score this client's contacts.
     pub fn applies_to(&self, client: Option<&ClientName>) -> bool {
         self.client.is_none() || self.client.as_ref() == client
     }
@@ -149,7 +142,6 @@ impl Criterion {
 /// Selects finished contacts for review. An empty filter matches everything.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct SamplingRule {
-    /// The scorecard of its reviews.
     pub scorecard: String,
     /// The share of matching contacts.
     #[default(100)]
@@ -159,17 +151,13 @@ pub struct SamplingRule {
     /// The rolling window of that quota.
     #[default(7)]
     pub days: u64,
-    /// Queue filter.
     pub queues: BTreeSet<QueueName>,
-    /// Agent filter.
     pub agents: BTreeSet<AgentId>,
-    /// Team filter.
     pub teams: BTreeSet<TeamName>,
     /// Channel filter: `voice` or a digital channel.
     pub channels: BTreeSet<String>,
     /// Outcome filter; a group matches its outcomes.
     pub outcomes: BTreeSet<String>,
-    /// Direction filter.
     pub direction: Option<Direction>,
     /// The shortest talk or handle time.
     pub min_duration_ms: u64,

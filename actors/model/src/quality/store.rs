@@ -19,20 +19,14 @@ pub struct SamplingQuotaRow {
 /// A list in [`Table::ReviewIndex`].
 #[derive(Clone, Copy, Debug)]
 pub enum ReviewIndex<'a> {
-    /// Every review.
     All,
-    /// Those of a contact.
     Contact(Contact),
-    /// Those in a state.
     State(ReviewState),
-    /// Those of an agent.
     Agent(&'a AgentId),
-    /// Those of an agent in a state.
     AgentState(&'a AgentId, ReviewState),
 }
 
 impl ReviewIndex<'_> {
-    /// The prefix of its keys.
     pub fn prefix(self) -> Vec<u8> {
         let text = match self {
             Self::All => "*".to_owned(),
@@ -68,7 +62,6 @@ impl ReviewRow {
     }
 }
 
-/// A review by its id.
 pub fn read_review(rows: &(impl RowsRead + ?Sized), id: ReviewId) -> Option<ReviewRow> {
     decode_row(&rows.get(Table::Review, &review_key(id))?)
 }
@@ -90,7 +83,6 @@ pub fn reviews_by_index<R: RowsRead + ?Sized>(
     })
 }
 
-/// The reviews of a contact.
 pub fn reviews_of(rows: &(impl RowsRead + ?Sized), contact: Contact) -> Vec<ReviewRow> {
     reviews_by_index(rows, ReviewIndex::Contact(contact), None).collect()
 }

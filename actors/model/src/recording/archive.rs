@@ -4,14 +4,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The archive object of a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveObject {
     /// Its path in the archive; unique to one upload.
     pub name: String,
     /// BLAKE3 of its content, in hexadecimal.
     pub blake3: String,
-    /// Its size.
     pub bytes: u64,
     /// Samples per channel.
     pub samples: u64,

@@ -39,18 +39,14 @@ named_enum! {
     }
 }
 
-/// An access token in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenRow {
     /// Its id, which the token itself begins with.
     pub id: TokenId,
-    /// Its properties.
     pub spec: TokenSpec,
-    /// When it was made.
     pub created_at: TimeMs,
     /// The name of the token with which it was made.
     pub created_by: String,
-    /// From then on it is not valid.
     pub ends_at: Option<TimeMs>,
     /// True for a login session of the user with its name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -69,7 +65,6 @@ pub struct TokenOptions {
     /// The secret, encrypted under [`TokenSpec::ami_secret_name`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ami_secret: Option<Vec<u8>>,
-    /// Grants auto-answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
 }
@@ -84,7 +79,6 @@ impl TokenRow {
         }
     }
 
-    /// True if it is valid at `now`.
     pub fn is_valid(&self, now: TimeMs) -> bool {
         self.ends_at.is_none_or(|end| now < end)
     }
@@ -97,7 +91,6 @@ pub struct TokenSpec {
     pub tenant: TenantId,
     /// The name of a person or program; may be empty.
     pub name: String,
-    /// Its role.
     pub role: Role,
     /// The agent who uses it; needed for the role of an agent, and for no other.
     pub agent: Option<AgentId>,
@@ -236,7 +229,6 @@ impl TokenSpec {
 /// The token with which a command was given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Author {
-    /// The admin token of the cluster.
     Admin {
         /// How often the admin token had been renewed.
         renewals: u64,

@@ -71,7 +71,6 @@ pub struct Suspect {
     pub source: IpAddr,
     /// The account, if only one was tried.
     pub account: Option<String>,
-    /// The reason.
     pub why: BanReason,
     /// Wrong passwords, or requests without one.
     pub count: u64,
@@ -80,7 +79,6 @@ pub struct Suspect {
 /// A ban that somebody gives by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewBan {
-    /// The address or network.
     pub network: IpNet,
     /// How long it lasts, ms; at most [`BAN_BY_HAND_MS`](crate::limits::BAN_BY_HAND_MS).
     pub lasts_ms: u64,
@@ -102,15 +100,12 @@ pub struct BanRow {
     pub account: String,
     /// How far it is held back.
     pub hold: BanLevel,
-    /// The reason.
     pub why: BanReason,
     /// Wrong passwords, or requests without one, that the node had counted.
     pub count: u64,
     /// The node that has noticed it.
     pub node: NodeId,
-    /// Since when.
     pub since: TimeMs,
-    /// Until when.
     pub until: TimeMs,
     /// The bits that all addresses of a network have in common, if the ban is for one. Its first address is then
     /// the source.
@@ -130,12 +125,10 @@ impl BanRow {
         }
     }
 
-    /// The network, if the ban is for one.
     pub fn network(&self) -> Option<IpNet> {
         IpNet::new(self.source, self.prefix?).ok()
     }
 
-    /// Its key.
     pub fn key(&self) -> BanKey {
         (self.source, self.account.clone())
     }

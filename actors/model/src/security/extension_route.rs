@@ -21,14 +21,11 @@ pub enum RouteSource {
 /// A destination that is an extension.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ExtensionRoute {
-    /// Where the calls come from.
     pub source: RouteSource,
-    /// The extension.
     pub extension: Extension,
 }
 
 impl Site {
-    /// All such routes.
     pub fn extension_routes(&self) -> BTreeSet<ExtensionRoute> {
         let mut routes = BTreeSet::new();
         let mut add = |source: RouteSource, target: &Target| {

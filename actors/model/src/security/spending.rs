@@ -17,7 +17,6 @@ use crate::limits;
 use crate::site::Periods;
 use crate::time::TimeMs;
 
-/// Milliseconds of a minute.
 pub const MINUTE_MS: u64 = 60_000;
 
 /// Minutes of an hour: calls are counted by the minute in which they began.
@@ -30,7 +29,6 @@ pub enum Payer {
     Extension(Extension),
     /// The client company for which the call is made.
     Client(ClientName),
-    /// The trunk it goes over.
     Trunk(TrunkName),
 }
 
@@ -205,13 +203,10 @@ impl Spent {
 /// A call that a limit has refused or ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitHit {
-    /// When.
     pub at: TimeMs,
-    /// The call.
     pub call: CallId,
     /// The number outside.
     pub to: String,
-    /// The limit.
     pub limit: Limit,
     /// True if the talk had begun, and had to end.
     pub has_ended: bool,
@@ -220,9 +215,7 @@ pub struct LimitHit {
 /// Calls, minutes and money that an extension, a client company or a trunk has spent on calls outside.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpendingRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The one who pays.
     pub payer: Payer,
     /// Calls now.
     pub calls: u32,
@@ -237,7 +230,6 @@ pub struct SpendingRow {
 }
 
 impl SpendingRow {
-    /// Nothing spent.
     pub fn new(tenant: TenantId, payer: Payer) -> Self {
         Self {
             tenant,
@@ -259,7 +251,6 @@ impl SpendingRow {
         recent.map(|(_, count)| *count).sum()
     }
 
-    /// A call begins.
     pub fn count_call(&mut self, now: TimeMs) {
         let minute = now.0 / MINUTE_MS;
         self.calls = self.calls.saturating_add(1);
@@ -292,7 +283,6 @@ impl SpendingRow {
         self.month.take_back(at.month, minutes, price);
     }
 
-    /// Notes a call that a limit has refused or ended.
     pub fn record_hit(&mut self, hit: LimitHit) {
         if self.hits.len() >= limits::LIMIT_HITS {
             self.hits.remove(0);
@@ -317,11 +307,9 @@ impl SpendingRow {
 /// The cost of a leg over a trunk for those who pay for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BillRow {
-    /// The leg.
     pub leg: LegId,
     /// The call in which it began.
     pub call: CallId,
-    /// The tenant.
     pub tenant: TenantId,
     /// Those who pay, as far as they have limits.
     pub payers: Vec<Payer>,
@@ -329,7 +317,6 @@ pub struct BillRow {
     pub to: String,
     /// The price of a minute, in millionths of the tenant's currency.
     pub price: u64,
-    /// When it began.
     pub begun_at: TimeMs,
     /// From when on the minutes run: the answer.
     pub since: Option<TimeMs>,
@@ -342,7 +329,6 @@ pub struct BillRow {
 }
 
 impl BillRow {
-    /// The keys of those who pay.
     pub fn payer_keys(&self) -> impl Iterator<Item = (TenantId, Payer)> {
         let payers = self.payers.iter().cloned();
         payers.map(move |payer| (self.tenant.clone(), payer))

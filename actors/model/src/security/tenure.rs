@@ -43,7 +43,6 @@ named_enum! {
 }
 
 impl NameKind {
-    /// The kind of name that a subject of statistics has.
     pub fn for_subject(subject: &Subject) -> Option<Self> {
         match subject {
             Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
@@ -61,7 +60,6 @@ pub struct TermBound {
     pub version: u64,
     /// Ids from this one on were minted after the change.
     pub first_id: u64,
-    /// Its date.
     pub at: TimeMs,
 }
 
@@ -83,7 +81,6 @@ impl Ownership {
         owners.map(|(_, name, custody)| (name.as_str(), *custody))
     }
 
-    /// True if there is an owner of this kind.
     pub fn has_kind(&self, kind: NameKind) -> bool {
         self.of_kind(kind).next().is_some()
     }
@@ -113,7 +110,6 @@ pub struct NameTerm {
     /// and callbacks belong to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub custody: u64,
-    /// The object's owners.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ownership: Ownership,
     /// The name's cumulative statistics at the start.
@@ -164,13 +160,9 @@ impl NameTerm {
 /// A name that a site change gives to another holder, client or agent.
 #[derive(Clone, Copy, Debug)]
 pub struct NameHandover<'t> {
-    /// Its kind.
     pub kind: NameKind,
-    /// The name.
     pub name: &'t str,
-    /// The previous term.
     pub old: &'t NameTerm,
-    /// The new term.
     pub new: &'t NameTerm,
 }
 

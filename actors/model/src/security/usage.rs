@@ -31,7 +31,6 @@ pub enum UsageAnomaly {
 }
 
 impl UsageAnomaly {
-    /// The words an operator reads.
     pub fn description(self) -> &'static str {
         match self {
             Self::AtBound => "wants more calls over trunks at once than it may have",
@@ -47,9 +46,7 @@ impl UsageAnomaly {
 /// How an extension used the trunks lately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageRow {
-    /// The extension's tenant.
     pub tenant: TenantId,
-    /// The extension.
     pub extension: Extension,
     /// When the hour began that is counted.
     pub since: TimeMs,
@@ -81,7 +78,6 @@ pub struct UsageRow {
 }
 
 impl UsageRow {
-    /// An extension that has never called outside.
     pub fn new(tenant: TenantId, extension: Extension, now: TimeMs) -> Self {
         Self {
             tenant,
@@ -150,7 +146,6 @@ impl UsageRow {
         self.stands(found, now)
     }
 
-    /// A call to an emergency service begins.
     pub fn begin_emergency(&mut self, now: TimeMs) {
         let last = self.emergency_at.take();
         let goes_on = last.is_some_and(|at| now.since(at) < limits::EMERGENCY_CALLED_BACK_MS);
@@ -193,7 +188,6 @@ impl UsageRow {
         }
     }
 
-    /// Notes a wrong PIN.
     pub fn record_wrong_pin(&mut self, now: TimeMs) {
         self.begin_hour(now);
         self.wrong_pins = self.wrong_pins.saturating_add(1);

@@ -24,7 +24,6 @@ pub const PIN_FAILURES_MAX: u32 = 6;
 /// Duration of that lockout.
 pub const PIN_LOCKOUT_MS: u64 = 15 * 60_000;
 
-/// A user account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserRow {
     /// Distinguishes it from earlier users of the same name.
@@ -45,7 +44,6 @@ pub struct UserRow {
     pub pin: Option<PinHash>,
     /// Consecutive wrong PINs, and the time of the last.
     pub pin_failures: Option<(u32, TimeMs)>,
-    /// The last login.
     pub last_login_at: Option<TimeMs>,
     /// The user cannot log in or hot-desk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -78,7 +76,6 @@ impl UserRow {
         self.regrant_id.unwrap_or(self.id)
     }
 
-    /// The key of its agent's row.
     pub fn agent_key(&self) -> Option<(TenantId, AgentId)> {
         Some((self.access.tenant.clone(), self.access.agent.clone()?))
     }
@@ -108,12 +105,10 @@ impl UserRow {
     }
 }
 
-/// How a user logs in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Credential {
     /// An Argon2id hash in PHC format.
     Password(String),
-    /// An OpenID Connect identity.
     Oidc {
         /// The `iss` claim.
         issuer: String,
@@ -148,7 +143,6 @@ impl PinHash {
     }
 }
 
-/// A request to add a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewUser {
     /// Name, role and scope. Its `hash` is that of the invitation's secret.
@@ -157,7 +151,6 @@ pub struct NewUser {
     pub agent_number: Option<String>,
 }
 
-/// A change to an existing user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum UserChange {
     /// Starts a session.

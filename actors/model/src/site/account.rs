@@ -6,24 +6,18 @@ use super::AgentSpec;
 use crate::conversation::Medium;
 use crate::ids::{HoursName, QueueName};
 
-/// The settings of a channel account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountSpec {
-    /// The queue of its conversations.
     pub queue: QueueName,
     /// The URLs of its servers. Its secret and credential are bound to them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub endpoint: String,
-    /// It has a stored password or secret.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_secret: bool,
-    /// The settings of an e-mail account.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: super::EmailSpec,
-    /// The settings of an SMS account.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub sms: super::SmsSpec,
-    /// The settings of a messenger account.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub connector: super::ConnectorSpec,
     /// Outside these hours, conversations are deferred.
@@ -32,7 +26,6 @@ pub struct AccountSpec {
     pub interruptible: bool,
     /// Conversations are assigned without an offer.
     pub auto_accept: bool,
-    /// The settings of a web chat.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub chat: super::ChatSpec,
     /// The timeout of an offer.

@@ -43,7 +43,6 @@ named_enum! {
 pub struct DirectoryStep {
     /// What callers spell.
     pub part: NamePart,
-    /// The first-digit timeout.
     pub wait_ms: u64,
     /// Maximum timeouts and failed searches.
     pub tries: u32,
@@ -64,7 +63,6 @@ pub struct VariableTarget {
 }
 
 impl FlowSpec {
-    /// A flow with default settings.
     pub fn new(steps: Vec<FlowStep>) -> Self {
         Self {
             steps,

@@ -6,7 +6,6 @@ use strowger_types::named_enum;
 use crate::ids::HoursName;
 use crate::ivr::speech::DtmfDigit;
 
-/// How a queue calls back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Callback {
     /// The key that takes a callback.
@@ -15,14 +14,12 @@ pub struct Callback {
     pub after_ms: u64,
     /// Attempts to reach the customer.
     pub attempts: u32,
-    /// Pause between two attempts, ms.
     pub pause_ms: u64,
     /// Put before the number of an external customer; a route must match the result. If it is empty, the
     /// number is dialled in the form that a route takes.
     pub prefix: String,
     /// Hours outside which nobody is called back; `None` = at any time.
     pub hours: Option<HoursName>,
-    /// The party that is rung first.
     pub first: CallbackOrder,
     /// Callers cannot ask for a callback: agents only call back for messages in the mailbox of the queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -38,7 +35,6 @@ impl Callback {
         }
     }
 
-    /// A callback taken by this key, with the usual times.
     pub fn with_defaults(key: DtmfDigit) -> Self {
         Self {
             key,

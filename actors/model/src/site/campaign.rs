@@ -13,7 +13,6 @@ use crate::number::E164;
 use crate::outbound::dial_result::DialResult;
 use crate::time::TimeMs;
 
-/// How agents come to the calls of a campaign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiallingMode {
     /// An agent asks for the next one, and sees the customer before anybody is dialled.
@@ -53,21 +52,17 @@ pub enum Retry {
     Never,
 }
 
-/// A campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct CampaignSpec {
-    /// Its name as people read it.
     pub title: String,
     /// Place in the order of the site file, from 0. It breaks ties between campaigns that share agents.
     pub place: u32,
-    /// The client company for which the calls are made.
     pub client: Option<ClientName>,
     /// Its agents may call, and go back to its callers when some wait.
     pub queue: Option<QueueName>,
     /// Further agents who may call. Without a queue and these, all agents may.
     pub agents: BTreeSet<AgentId>,
-    /// The skills that an agent needs.
     #[default(SkillRule::Anyone)]
     pub skills: SkillRule,
     /// The customers who are to be called; `None` = tasks come by hand, by import or from cases.
@@ -116,9 +111,7 @@ pub struct CampaignSpec {
     /// Its screen pop URL; `None` = that of its queue or client.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
-    /// How agents come to the calls.
     pub pace: DiallingMode,
-    /// Its dialer settings.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerSpec,
     /// Its flow or text, AMD, quotas and variants.
@@ -169,7 +162,6 @@ impl CampaignSpec {
         best.map(|(_, hours)| hours)
     }
 
-    /// All its hours.
     pub fn all_hours(&self) -> impl Iterator<Item = &HoursName> {
         std::iter::once(&self.hours).chain(self.abroad.values())
     }
@@ -193,7 +185,6 @@ impl CampaignSpec {
 }
 
 impl Site {
-    /// A campaign by its name.
     pub fn campaign(&self, name: &CampaignName) -> Option<&CampaignSpec> {
         self.records.campaigns.get(name)
     }

@@ -12,7 +12,6 @@ use crate::ids::{AccountId, FlowName};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Creative {
-    /// The IVR flow.
     pub flow: Option<FlowName>,
     /// The message template.
     pub text: Option<String>,
@@ -26,13 +25,11 @@ pub struct Creative {
 pub struct VariantSpec {
     /// Its name, under which results are counted.
     pub name: String,
-    /// Its relative share of the list.
     pub weight: u32,
     /// The agent script.
     pub script: Option<String>,
     /// Shown to the agent, and available as `{offer}`.
     pub offer: Option<String>,
-    /// Its flow or text.
     pub creative: Creative,
 }
 
@@ -88,7 +85,6 @@ impl ContentSpec {
         self.account.as_ref().map(AccountId::medium)
     }
 
-    /// The flow or text for a variant's recipients.
     pub fn creative_for(&self, variant: Option<&VariantSpec>) -> Creative {
         let own = variant
             .map(|variant| variant.creative.clone())

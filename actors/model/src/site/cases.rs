@@ -13,18 +13,15 @@ impl Site {
         own.or_else(|| built_in_kinds().get(name))
     }
 
-    /// All kinds of case by name.
     pub fn case_kinds(&self) -> BTreeMap<&KindName, &CaseSpec> {
         built_in_kinds().iter().chain(&self.records.cases).collect()
     }
 
-    /// The name of a kind of case as people read it.
     pub fn case_title<'s>(&'s self, name: &'s KindName) -> &'s str {
         let spec = self.case_kind(name);
         spec.map_or(name.as_str(), |spec| spec.title.as_str())
     }
 
-    /// The actions of all case types.
     pub fn case_actions(&self) -> impl Iterator<Item = &CaseAction> {
         self.records.cases.values().flat_map(|spec| &spec.actions)
     }
@@ -54,7 +51,6 @@ impl Site {
         client.is_some() && client != case.content.client.as_ref()
     }
 
-    /// True if the site has this owner.
     pub fn has_owner(&self, owner: &CaseOwner) -> bool {
         match owner {
             CaseOwner::Agent(agent) => self.agents.contains_key(agent),
@@ -63,7 +59,6 @@ impl Site {
         }
     }
 
-    /// True if a team has members.
     pub fn has_team(&self, team: &TeamName) -> bool {
         self.agents
             .values()

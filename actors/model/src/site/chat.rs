@@ -9,7 +9,6 @@ use smart_default::SmartDefault;
 pub struct ChatSpec {
     /// The websites that may embed it, in lower case: an origin, `https://*.DOMAIN`, or `*`.
     pub origins: Vec<String>,
-    /// The widget's heading.
     pub title: String,
     /// The text above the first message.
     pub greeting: String,

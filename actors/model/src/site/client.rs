@@ -26,7 +26,6 @@ pub struct ClientSpec {
     /// The page that agents' screens open with calls of its queues, where these have none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
-    /// Its queues.
     pub queues: BTreeSet<QueueName>,
     /// Its numbers: those that name it, and those that lead to its queues.
     pub numbers: BTreeSet<String>,
@@ -66,7 +65,6 @@ pub struct ClientSpec {
     /// Recording retention, if shorter than the tenant's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recordings_days: Option<u32>,
-    /// Its quotas.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub quotas: Quotas,
     /// Its share of each trunk's monthly rental, in millionths of the currency.
@@ -77,7 +75,6 @@ pub struct ClientSpec {
 /// The quotas of a client; `None` is unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quotas {
-    /// Concurrent inbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub channels_in: Option<u64>,
     /// Stored audio and attachments, in MB.
@@ -112,15 +109,12 @@ pub struct SlaSpec {
     /// The share of callers to be served in time, in percent; `None` if none was agreed on.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub sl_percent: Option<u64>,
-    /// How the service level is computed.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub sl_formula: Formula,
 }
 
-/// A price that a client company pays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PriceSpec {
-    /// The unit.
     pub per: PricedUnit,
     /// The price of one, in millionths of the tenant's currency.
     pub amount: u64,
@@ -143,11 +137,9 @@ pub enum PricedUnit {
     TrunkMinute,
     /// A started minute of an inbound call to a toll-free number.
     InboundMinute,
-    /// A month's rental of a trunk.
     TrunkRental(TrunkName),
     /// A handled conversation of this channel.
     Conversation(crate::conversation::Medium),
-    /// A part of an outbound SMS.
     SmsPart,
     /// A campaign's call to a carrier, answered or not.
     Dial,
@@ -271,7 +263,6 @@ impl Site {
             .then_some("a client's quota, retention period or `own_dnc`")
     }
 
-    /// The client company of a queue.
     pub fn client_of_queue(&self, queue: &QueueName) -> Option<&ClientName> {
         let mut clients = self.clients.iter();
         let found = clients.find(|(_, spec)| spec.queues.contains(queue));

@@ -10,7 +10,6 @@ use crate::ids::{BlobId, Extension};
 use crate::ivr::speech::Language;
 use crate::limits;
 
-/// A conference room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RoomSpec {
     /// Further numbers that lead there, such as one that a carrier sends.
@@ -43,7 +42,6 @@ pub struct RoomSpec {
     /// The conference ends when the last moderator leaves.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub end_with_moderator: bool,
-    /// Its recording policy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
 }

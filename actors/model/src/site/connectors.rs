@@ -9,7 +9,6 @@ use crate::ids::{AccountId, LookUpName, QueueName};
 pub struct EmailSpec {
     /// The address in `From`.
     pub address: String,
-    /// The name in `From`.
     pub display_name: Option<String>,
     /// The URL of the IMAP server; `None` if the account only sends.
     pub imap: Option<String>,
@@ -95,12 +94,10 @@ impl EmailSpec {
         self.user.as_deref().unwrap_or(&self.address)
     }
 
-    /// The SMTP login.
     pub fn smtp_user(&self) -> &str {
         self.smtp_user.as_deref().unwrap_or(self.user())
     }
 
-    /// The folder to import from.
     pub fn folder(&self) -> &str {
         self.folder.as_deref().unwrap_or("INBOX")
     }
@@ -119,7 +116,6 @@ pub struct EmailRule {
     pub headers: Vec<(String, String)>,
     /// The queue of a new conversation.
     pub queue: Option<QueueName>,
-    /// Its priority.
     pub priority: Option<i64>,
     /// Whether the mail is spam, whatever its `X-Spam-Flag`.
     pub spam: Option<bool>,
@@ -135,7 +131,6 @@ pub struct ConnectorSpec {
 }
 
 impl AccountId {
-    /// The name under which the account's secret is stored.
     pub fn secret(&self) -> LookUpName {
         LookUpName::from(format!("account {self}"))
     }

@@ -43,11 +43,9 @@ pub struct CrmSpec {
     pub queues: BTreeSet<QueueName>,
 }
 
-/// A place where calls are written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CallsTo")]
 pub enum CallLogTarget {
-    /// An HTTP address.
     Url(String),
     /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
     Line(String),
@@ -62,7 +60,6 @@ impl CallLogTarget {
         }
     }
 
-    /// The address.
     pub fn address(&self) -> &str {
         match self {
             Self::Url(address) | Self::Line(address) => address,

@@ -12,7 +12,6 @@ use crate::ids::{CopyName, LookUpName};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "CopySpec")]
 pub struct SyncSpec {
-    /// Where the table is.
     #[default(SyncSource::Url(String::new()))]
     pub from: SyncSource,
     /// Whether the exchange has a secret for it, which is kept apart, sealed.
@@ -27,7 +26,6 @@ pub struct SyncSpec {
     pub json: super::JsonSource,
 }
 
-/// The place of such a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CopyFrom")]
 pub enum SyncSource {

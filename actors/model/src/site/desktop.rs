@@ -55,7 +55,6 @@ named_enum! {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideSpec")]
 pub struct AgentScriptSpec {
-    /// Its steps.
     pub steps: Vec<AgentScriptStep>,
 }
 
@@ -72,7 +71,6 @@ impl AgentScriptSpec {
     }
 }
 
-/// A step of such a script.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideStep")]
 pub struct AgentScriptStep {
@@ -88,7 +86,6 @@ pub struct AgentScriptStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideChoice")]
 pub struct AgentScriptChoice {
-    /// The answer in short.
     pub label: String,
     /// The step that follows.
     pub go: String,
@@ -100,16 +97,12 @@ pub struct AgentScriptChoice {
 pub struct FaqFile {
     /// A list of [`FaqEntry`] in JSON.
     pub blob: BlobId,
-    /// How many there are.
     pub count: u64,
 }
 
-/// A usual question with its answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaqEntry {
-    /// The question.
     pub question: String,
-    /// The answer.
     pub answer: String,
     /// Other words under which people look for it.
     pub keywords: Vec<String>,

@@ -17,7 +17,6 @@ pub struct DialerSpec {
     pub abandon_max_percent: u32,
     /// Played on an abandoned call; `None` = the system prompt.
     pub abandon_message: Option<BlobId>,
-    /// How long a callee rings, ms.
     #[default(25_000)]
     pub ring_ms: u64,
     /// Every requested call starts with a preview of at most this length, ms.

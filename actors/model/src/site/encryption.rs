@@ -50,7 +50,6 @@ impl Site {
         !self.origins.is_empty() || all.any(|secure| secure != EncryptionPolicy::Off)
     }
 
-    /// True if phones of this extension may register over this transport.
     pub fn allows_transport(&self, extension: &Extension, transport: Transport) -> bool {
         let spec = self.extensions.get(extension);
         transport.is_secure() || spec.is_none_or(|spec| spec.secure != EncryptionPolicy::Required)

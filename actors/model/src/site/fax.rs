@@ -13,7 +13,6 @@ pub struct FaxSpec {
     pub queue: Option<QueueName>,
     /// The addresses that get received faxes.
     pub email: Vec<String>,
-    /// The outbound caller ID.
     pub caller_id: Option<String>,
     /// The header line of sent pages; empty for none.
     pub header: String,

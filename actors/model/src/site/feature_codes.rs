@@ -11,16 +11,12 @@ use crate::pbx::forwarding::ForwardWhen;
 #[serde(default)]
 #[serde(rename = "Codes")]
 pub struct FeatureCodes {
-    /// Ends all forwards.
     #[default("*70")]
     pub forward_none: String,
-    /// Forwards all calls.
     #[default("*71")]
     pub forward_always: String,
-    /// Forwards calls while the extension is busy.
     #[default("*72")]
     pub forward_busy: String,
-    /// Forwards calls that nobody answers.
     #[default("*73")]
     pub forward_no_answer: String,
     /// Forwards calls while no phone can be reached.

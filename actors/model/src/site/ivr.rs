@@ -18,26 +18,19 @@ use crate::ivr::speech::DtmfDigit;
 use crate::ivr::text::{SpokenText, TextSpec};
 use crate::limits;
 
-/// A menu, a flow, a mailbox or a fax line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Script {
-    /// A menu: one prompt, and keys that lead on.
     Menu(MenuName),
-    /// A flow: steps, one after the other.
     Flow(FlowName),
-    /// A mailbox, in which a caller leaves a message.
     Mailbox(MailboxName),
-    /// A fax line.
     Fax(String),
 }
 
 impl Script {
-    /// True for a menu or flow.
     pub fn is_ivr(&self) -> bool {
         matches!(self, Self::Menu(_) | Self::Flow(_))
     }
 
-    /// The mailbox, if it is one.
     pub fn mailbox(&self) -> Option<&MailboxName> {
         match self {
             Self::Mailbox(name) => Some(name),
@@ -110,13 +103,11 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Onward")]
 pub enum IvrTarget {
-    /// To this destination.
     To(Target),
     /// The same menu again.
     Repeat,
     /// Back to the menu or flow from which the caller came.
     Back,
-    /// Nowhere: the call ends.
     #[default]
     HangUp,
 }
@@ -132,12 +123,10 @@ impl fmt::Display for IvrTarget {
     }
 }
 
-/// A menu.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MenuSpec {
     /// Names the choices.
     pub prompt: Prompt,
-    /// Where each key leads.
     pub keys: BTreeMap<DtmfDigit, IvrTarget>,
     /// How long the exchange waits for a key behind the prompt, ms.
     #[default(limits::ANSWER_WAIT_MS)]
@@ -152,7 +141,6 @@ pub struct MenuSpec {
     pub attendant: AttendantSpec,
 }
 
-/// A flow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlowSpec {
     /// Its steps, in order. The last one leads on.
@@ -162,37 +150,27 @@ pub struct FlowSpec {
     pub attendant: AttendantSpec,
 }
 
-/// A step of a flow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FlowStep {
-    /// Plays a sound.
     Play(Prompt),
     /// Asks for digits.
     Ask(CollectSpec),
     /// Leads on if a value is this one; otherwise the next step follows.
     When {
-        /// Name of the value.
         name: String,
         /// The value that it is compared with.
         is: String,
-        /// Where it leads.
         go: IvrTarget,
     },
     /// Leads on while these hours are open; otherwise the next step follows.
     During {
-        /// The hours.
         hours: HoursName,
-        /// Where it leads.
         go: IvrTarget,
     },
-    /// Sets a value.
     Set {
-        /// Name of the value.
         name: String,
-        /// The value.
         to: String,
     },
-    /// Leads on.
     Go(IvrTarget),
     /// Looks something up elsewhere. The next step follows with the values that were found.
     LookUp(LookupStep),
@@ -236,7 +214,6 @@ impl fmt::Display for Attribute {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AskSpec")]
 pub struct CollectSpec {
-    /// The question.
     pub prompt: Prompt,
     /// The digits that answer it.
     pub digits: DigitRule,
@@ -279,9 +256,7 @@ impl CollectSpec {
 pub enum DigitRule {
     /// Any, within these bounds.
     Any {
-        /// How many there must be.
         least: usize,
-        /// How many there may be.
         most: usize,
         /// Name of the value that they become.
         into: String,
@@ -309,7 +284,6 @@ pub struct LookupStep {
 }
 
 impl LookupStep {
-    /// Where callers go whose key is unknown.
     pub fn not_found_target(&self) -> &IvrTarget {
         self.unknown.as_ref().unwrap_or(&self.otherwise)
     }

@@ -46,7 +46,6 @@ impl Site {
         own.or_else(|| built_in_kinds().get(name))
     }
 
-    /// All kinds of record by name.
     pub fn kinds(&self) -> BTreeMap<&KindName, &KindSpec> {
         built_in_kinds().iter().chain(&self.records.kinds).collect()
     }

@@ -12,7 +12,6 @@ use super::{Numbering, Site};
 use crate::ids::{HoursName, TrunkName};
 use crate::time::TimeMs;
 
-/// Milliseconds of a day.
 const DAY_MS: i64 = 24 * 3_600_000;
 
 /// The limits of an extension, a client company or a trunk for calls outside. `None` means no limit.
@@ -80,7 +79,6 @@ impl LimitSpec {
 pub struct NumberRule {
     /// The beginning, such as `+49900` or `118`; an empty one fits all.
     pub prefix: String,
-    /// True to open them.
     pub is_open: bool,
     /// It fits only numbers that have so many digits at most; 0 = all. Some whole numbers begin like the short ones of
     /// services.
@@ -89,7 +87,6 @@ pub struct NumberRule {
 }
 
 impl NumberRule {
-    /// A rule that opens numbers.
     pub fn allow(prefix: impl Into<String>) -> Self {
         Self {
             prefix: prefix.into(),
@@ -98,7 +95,6 @@ impl NumberRule {
         }
     }
 
-    /// A rule that closes numbers.
     pub fn deny(prefix: impl Into<String>) -> Self {
         Self {
             prefix: prefix.into(),
@@ -107,7 +103,6 @@ impl NumberRule {
         }
     }
 
-    /// True if it speaks of this number.
     pub fn matches(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+').len();
         let is_short = self.longest == 0 || digits <= usize::from(self.longest);

@@ -12,7 +12,6 @@ use crate::limits;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "LookUpSpec")]
 pub struct LookupSpec {
-    /// Where the answers come from.
     pub from: LookupSource,
     /// The fields of an answer that become values of a flow. Others are not kept anywhere.
     pub fields: Vec<String>,
@@ -28,7 +27,6 @@ pub struct LookupSpec {
     pub keep_ms: u64,
 }
 
-/// Where the answers to look-ups come from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AnswersFrom")]
 pub enum LookupSource {

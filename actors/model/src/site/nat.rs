@@ -29,7 +29,6 @@ const USUAL_INSIDE: [&str; 8] = [
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Public")]
 pub struct NatSpec {
-    /// The address.
     pub address: IpAddr,
     /// Networks whose hosts reach the service addresses themselves.
     pub inside: Vec<ipnet::IpNet>,

@@ -15,7 +15,6 @@ const HTTPS_PORT: u16 = 443;
 pub struct Web {
     /// The DNS name, in lower case.
     pub name: String,
-    /// The TCP port.
     #[default(HTTPS_PORT)]
     pub port: u16,
 }
@@ -40,7 +39,6 @@ pub struct TurnSpec {
 }
 
 impl TurnSpec {
-    /// The name under which a server's secret is stored.
     pub fn secret(name: &str) -> LookUpName {
         LookUpName::from(format!("turn {name}"))
     }
@@ -57,9 +55,7 @@ pub struct CredentialSpec {
     pub user: Option<String>,
     /// The OAuth 2 token endpoint.
     pub token_url: Option<String>,
-    /// The OAuth 2 client.
     pub client_id: Option<String>,
-    /// The OAuth 2 scope.
     pub scope: Option<String>,
     /// Uses the refresh token grant instead of client credentials.
     pub has_refresh_token: bool,
@@ -68,7 +64,6 @@ pub struct CredentialSpec {
 }
 
 impl CredentialSpec {
-    /// The name under which a credential's secret is stored.
     pub fn secret(name: &str) -> LookUpName {
         LookUpName::from(format!("credential {name}"))
     }

@@ -7,17 +7,14 @@ use serde::{Deserialize, Serialize};
 use super::Site;
 use crate::ids::{Extension, HoursName};
 
-/// A paging group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageSpec {
-    /// The extensions that are paged.
     pub members: BTreeSet<Extension>,
     /// The extensions that may page; empty = all but static devices.
     pub callers: BTreeSet<Extension>,
 }
 
 impl Site {
-    /// True for the number of a parking lot.
     pub fn is_parking_lot(&self, number: &str) -> bool {
         self.parking
             .values()
@@ -35,7 +32,6 @@ impl Site {
         hours.find_map(|(name, spec)| (spec.night.code == code).then_some(name))
     }
 
-    /// The caller ID of an extension's emergency calls, if it has its own.
     pub fn emergency_caller_id(&self, extension: &Extension) -> Option<&String> {
         self.extensions.get(extension)?.emergency_caller_id.as_ref()
     }

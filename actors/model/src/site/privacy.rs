@@ -27,7 +27,6 @@ named_enum! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Privacy {
-    /// Supervisors.
     #[default(PrivacyLevel::Full)]
     pub supervisor: PrivacyLevel,
     /// Agents, at their screens and at their phones.
@@ -40,7 +39,6 @@ pub struct Privacy {
 }
 
 impl Privacy {
-    /// How much a role is shown.
     pub fn for_role(&self, role: Role) -> PrivacyLevel {
         match role {
             // The portal shows only numbers that the user's phone displays.

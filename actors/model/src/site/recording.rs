@@ -13,7 +13,6 @@ use crate::limits;
 pub enum RecordRule {
     /// When somebody of the house wants it.
     OnDemand,
-    /// Each talk.
     Always,
     /// No talk, even if somebody wants it.
     Never,
@@ -37,7 +36,6 @@ impl RecordRule {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Recordings {
-    /// Days for which they are kept.
     #[default(limits::RECORDINGS_DAYS)]
     pub days: u32,
     /// Sound that says that a call is recorded; the parties hear it before.

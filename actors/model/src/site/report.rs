@@ -6,7 +6,6 @@ use strowger_types::named_enum;
 use crate::ids::{ClientName, ReportName};
 use crate::site::{PrivacyLevel, Site};
 
-/// A report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportSpec {
     /// Its subjects: each gets lines of its own.
@@ -15,7 +14,6 @@ pub struct ReportSpec {
     pub by: ReportBy,
     /// How often it is written, and so the period that it covers.
     pub every: ReportEvery,
-    /// The form of the file.
     pub format: ReportFormat,
     /// Only what belongs to this client company.
     pub client: Option<ClientName>,
@@ -37,18 +35,15 @@ pub struct SavedReportSpec {
     /// Its heading; empty for its name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub title: String,
-    /// The heading in Chinese.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub title_zh: String,
     /// The note below it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub description: String,
-    /// The note in Chinese.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub description_zh: String,
     /// One `SELECT` statement.
     pub sql: String,
-    /// The chart type.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub chart: ReportChart,
     /// The columns to chart; empty for the numeric ones.

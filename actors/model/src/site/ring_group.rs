@@ -22,19 +22,16 @@ named_enum! {
     }
 }
 
-/// A ring group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RingGroupSpec {
     /// The extensions, in the order written.
     pub members: Vec<Extension>,
-    /// How they ring.
     pub ring: RingOrder,
     /// How long they ring together, or each of them in turn, ms.
     #[default(limits::GROUP_RING_MS)]
     pub ring_ms: u64,
     /// Where the call goes if nobody answers; `None` = it ends.
     pub otherwise: Option<Target>,
-    /// Its recording policy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
     /// Members on outside numbers, each with its position among all members, in ascending order.
@@ -43,15 +40,12 @@ pub struct RingGroupSpec {
     /// Those need answer confirmation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirm: bool,
-    /// How its calls ring.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub alerting: super::Alerting,
 }
 
-/// A member of a ring group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupMember<'a> {
-    /// An extension.
     Extension(&'a Extension),
     /// An outside number, with the route's prefix.
     Outside(&'a str),

@@ -6,7 +6,6 @@ use smart_default::SmartDefault;
 /// What tells a phone which number or ring group a call is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alerting {
-    /// The value of the Alert-Info header.
     pub alert_info: Option<String>,
     /// Text before the caller's name.
     pub name_prefix: Option<String>,

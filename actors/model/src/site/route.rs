@@ -33,7 +33,6 @@ pub struct RouteSpec {
     /// The only extensions that use it; empty = unrestricted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub extensions: BTreeSet<Extension>,
-    /// Its recording policy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
 }
@@ -49,7 +48,6 @@ impl RouteSpec {
         self.is_plain() && self.strip >= self.prefix.chars().count()
     }
 
-    /// True if it matches a dialled number.
     pub fn matches(&self, dialled: &str) -> bool {
         dialled.strip_prefix(&self.prefix).is_some_and(|rest| {
             self.pattern

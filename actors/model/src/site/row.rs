@@ -15,9 +15,7 @@ use crate::time::TimeMs;
 pub struct SiteRow {
     /// Rises by one with each change.
     pub version: u64,
-    /// When it was applied.
     pub applied_at: TimeMs,
-    /// The validated site.
     pub site: Arc<Site>,
     /// Its text.
     pub text: String,

@@ -11,9 +11,7 @@ use crate::limits;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SecretCheck")]
 pub struct SecureDtmfCheck {
-    /// How many there must be.
     pub least: usize,
-    /// How many there may be.
     pub most: usize,
     /// The last one follows from the others, as on bank cards (ISO/IEC 7812-1, annex B).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -31,7 +29,6 @@ pub struct SecureDtmfLookup {
     pub look_up: LookUpName,
     /// The key that is looked up. `{digits}` stands for the digits in it, and `{order}` for the value `order`.
     pub key: String,
-    /// How long the answer is awaited at most, ms.
     pub timeout_ms: u64,
 }
 

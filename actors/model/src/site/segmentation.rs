@@ -31,7 +31,6 @@ pub struct ProfileSpec {
 pub struct SegmentSpec {
     /// Its name in commands and formulas.
     pub name: String,
-    /// Its name as people read it.
     pub title: String,
     /// True for the customers who belong to it; `None` = for all.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -59,9 +58,7 @@ pub struct SegmentSpec {
 pub struct ValueSpec {
     /// Its name in formulas.
     pub name: String,
-    /// Its name as people read it.
     pub title: String,
-    /// Gives the value.
     pub formula: Formula,
     /// The form of what the formula gives.
     pub form: ValueForm,
@@ -75,11 +72,8 @@ pub enum ValueForm {
     /// A number, or an amount of money.
     #[default]
     Number,
-    /// A text.
     Text,
-    /// A day.
     Date,
-    /// Yes or no.
     Yes,
 }
 
@@ -96,7 +90,6 @@ impl ValueForm {
         }
     }
 
-    /// The type that such a value has in other formulas.
     pub fn formula_type(self) -> Type {
         match self {
             Self::Number => Type::Number,
@@ -165,13 +158,11 @@ impl Site {
         others.chain(own).collect()
     }
 
-    /// True if a value of this name is worked out for customers.
     pub fn has_computed_value(&self, name: &str) -> bool {
         let mut all = self.standing.values.iter().chain(built_in());
         all.any(|one| one.name == name)
     }
 
-    /// The segment of this name.
     pub fn segment(&self, name: &str) -> Option<&SegmentSpec> {
         self.standing.segments.iter().find(|one| one.name == name)
     }

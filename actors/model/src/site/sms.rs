@@ -54,7 +54,6 @@ named_enum! {
 /// The carrier settings of an SMS account. The URL and password are the account's endpoint and secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct SmsSpec {
-    /// The protocol.
     pub protocol: SmsProtocol,
     /// The sender: a number, short code or name.
     pub from: String,
@@ -71,7 +70,6 @@ pub struct SmsSpec {
     pub per_second: u32,
     /// The allowed E.164 prefixes of recipients; empty = all.
     pub destinations: Vec<String>,
-    /// Opt-out keywords.
     #[default(STOP_WORDS.split(' ').map(str::to_owned).collect())]
     pub stop_words: Vec<String>,
     /// The base URL of the gateway's callbacks; `None` = the site's public name.

@@ -55,7 +55,6 @@ pub struct KeywordSpec {
     pub speaker: Option<Speaker>,
     /// Empty for all calls.
     pub queues: BTreeSet<QueueName>,
-    /// The review's scorecard.
     pub scorecard: Option<String>,
 }
 
@@ -70,7 +69,6 @@ pub struct ScenarioSpec {
     /// The maximum length of a reply.
     #[default(120_000)]
     pub reply_ms: u64,
-    /// The review's scorecard.
     pub scorecard: Option<String>,
 }
 

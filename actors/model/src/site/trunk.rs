@@ -12,7 +12,6 @@ use crate::codec::Codec;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Choice")]
 pub struct WeightedEntry<T> {
-    /// The entry.
     pub what: T,
     /// Its share among its weighted neighbours; 0 = has a turn of its own.
     pub weight: u32,
@@ -63,7 +62,6 @@ named_enum! {
     }
 }
 
-/// How numbers are written that are dialled beyond a trunk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "DialAs")]
 pub enum DialFormat {
@@ -150,12 +148,10 @@ impl Account {
     }
 }
 
-/// A trunk to another exchange.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct TrunkSpec {
     /// SIP URIs (without user) calls are sent to, in order.
     pub destinations: Vec<WeightedEntry<String>>,
-    /// Source networks calls are accepted from, in CIDR notation.
     pub sources: Vec<ipnet::IpNet>,
     /// Channels, counted over the whole cluster and both directions.
     // Those of an E1.
@@ -172,7 +168,6 @@ pub struct TrunkSpec {
     /// How long a destination may say nothing at all before the next one is tried, ms.
     #[default(3_000)]
     pub failover_ms: u64,
-    /// Number shown as the caller's.
     pub caller_id: CallerId,
     /// A forwarded external call presents the original caller, not our own number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -200,7 +195,6 @@ pub struct TrunkSpec {
     /// Opus, in the order of the other party.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub codecs: Vec<Codec>,
-    /// How key presses travel.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keys: TrunkDtmfMode,
     /// Put before each number dialled there, but for emergency numbers.
@@ -217,7 +211,6 @@ pub struct TrunkSpec {
     /// is in `sources` proves nothing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows_certificate: bool,
-    /// Limits of the calls that go out over it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
     /// The user in From of calls that go out over it; `None` = see [`TrunkSpec::effective_from_user`].
@@ -242,7 +235,6 @@ impl TrunkSpec {
         (self.effective_from_user() == FromUserMode::Account).then_some(account.user.as_str())
     }
 
-    /// The registrar at which we register.
     pub fn registrar(&self) -> Option<&str> {
         self.account.as_ref()?.registrar.as_deref()
     }

@@ -37,7 +37,6 @@ impl Site {
         all
     }
 
-    /// The network that a trunk names.
     pub fn trunk_network(&self, trunk: &TrunkSpec) -> Option<&NetworkSpec> {
         self.networks.get(trunk.network.as_ref()?)
     }

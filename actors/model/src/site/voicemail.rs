@@ -11,14 +11,11 @@ use crate::ivr::speech::Language;
 use crate::limits;
 use crate::site::{Site, Target};
 
-/// The mailboxes of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Mailboxes {
-    /// Days for which messages are kept.
     #[default(limits::MAILBOX_DAYS)]
     pub days: u32,
-    /// Mailboxes by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub all: BTreeMap<MailboxName, MailboxSpec>,
     /// The default operator of extensions' boxes.
@@ -26,7 +23,6 @@ pub struct Mailboxes {
     pub operator: Option<Target>,
 }
 
-/// The extension or queue that has a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MailboxOwner {
     /// An extension: its phone hears the messages.
@@ -36,7 +32,6 @@ pub enum MailboxOwner {
 }
 
 impl MailboxOwner {
-    /// The name of the mailbox.
     pub fn mailbox(&self) -> MailboxName {
         match self {
             Self::Extension(extension) => MailboxName::from(extension.as_str()),
@@ -54,16 +49,13 @@ impl fmt::Display for MailboxOwner {
     }
 }
 
-/// A mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxSpec {
-    /// The extension or queue that has it.
     pub owner: MailboxOwner,
     /// Heard by callers, unless the owner has spoken a greeting; `None` = words of the exchange.
     pub greeting: Option<BlobId>,
     /// Typed at other phones to hear the messages; without it only the phones of the extension can.
     pub pin: Option<String>,
-    /// Language of the words of the exchange.
     pub language: Language,
     /// The address that gets each message by e-mail; `None` = nobody does.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -77,7 +69,6 @@ pub struct MailboxSpec {
 }
 
 impl MailboxSpec {
-    /// A mailbox with everything as usual.
     pub fn for_owner(owner: MailboxOwner) -> Self {
         Self {
             owner,
@@ -100,7 +91,6 @@ impl Mailboxes {
         shared.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Every configured operator.
     pub fn operators(&self) -> impl Iterator<Item = &Target> {
         self.all
             .values()

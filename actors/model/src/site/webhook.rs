@@ -5,10 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::ids::ClientName;
 use crate::site::PrivacyLevel;
 
-/// Such an address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookSpec {
-    /// The address.
     pub url: String,
     /// Types of events; one that ends in `.*` stands for a whole family.
     pub events: Vec<String>,
@@ -27,7 +25,6 @@ pub struct WebhookSpec {
 }
 
 impl WebhookSpec {
-    /// True if events of this type are sent.
     pub fn subscribes_to(&self, kind: &str) -> bool {
         self.events
             .iter()

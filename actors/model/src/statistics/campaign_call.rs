@@ -22,11 +22,9 @@ pub struct CampaignCall {
 /// Time in which an agent worked on one call only.
 #[derive(Clone, Copy, Debug)]
 pub struct AgentTime<'r> {
-    /// The agent.
     pub agent: &'r AgentId,
     /// The queue that offered the call.
     pub queue: Option<&'r QueueName>,
-    /// The duration.
     pub ms: u64,
 }
 
@@ -63,7 +61,6 @@ impl CdrRow {
         Some(end.since(callee.answered_at?))
     }
 
-    /// True if it completed a campaign's survey.
     pub fn completes_survey(&self) -> bool {
         self.campaign_call.is_some_and(|call| call.completes_survey)
     }

@@ -15,7 +15,6 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Counted")]
 pub struct CountedFact {
-    /// When it happened.
     pub at: TimeMs,
     /// It counts in the figures of this queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -23,12 +22,10 @@ pub struct CountedFact {
     /// It counts in the figures of this agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The fact.
     pub fact: Fact,
 }
 
 impl CountedFact {
-    /// True if it is in the figures of this subject.
     pub fn has_subject(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
@@ -58,7 +55,6 @@ pub struct CountedOutcome {
 }
 
 impl CountedOutcome {
-    /// The subjects in whose figures it is.
     pub fn subjects(&self) -> impl Iterator<Item = Subject> {
         let queue = self.queue.iter().cloned().map(Subject::Queue);
         let client = self.client.iter().cloned().map(Subject::Client);
@@ -133,7 +129,6 @@ named_enum! {
 }
 
 impl DrillDownStat {
-    /// True if the figure counts this fact.
     pub fn counts(self, fact: Fact) -> bool {
         match (self, fact) {
             (Self::Offered, Fact::Entered)

@@ -47,7 +47,6 @@ impl QueueOwners {
         self.share_during(id..=id, None)
     }
 
-    /// The share of the latest owner.
     pub fn current_share(&self) -> usize {
         self.share_at(u64::MAX)
     }
@@ -65,7 +64,6 @@ impl QueueOwners {
             .unwrap_or(0)
     }
 
-    /// The client that has a share.
     pub fn client_of_share(&self, share: usize) -> Option<&ClientName> {
         self.periods.get(share)?.1.as_ref().map(|owner| &owner.0)
     }

@@ -82,7 +82,6 @@ named_enum! {
 /// The agreement with a client company, and the prices of calls outside, as they hold from a time on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BillingTerms {
-    /// From when on.
     pub from: TimeMs,
     /// The site version that introduced them.
     pub version: u64,
@@ -164,7 +163,6 @@ impl BillingTerms {
         &self.house.tariff.currency
     }
 
-    /// The monthly rental of each trunk.
     pub fn rentals(&self) -> &BTreeMap<TrunkName, u64> {
         &self.house.tariff.rentals
     }
@@ -334,7 +332,6 @@ impl StatementEntry {
         *entered = None;
     }
 
-    /// True if the figure counts the call.
     pub fn counts_toward(&self, figure: StatementFigure) -> bool {
         let is_answered = self.left == Some(Left::Answered);
         let is_abandoned = matches!(self.left, Some(Left::Abandoned { .. }));
@@ -367,11 +364,9 @@ impl StatementEntry {
 /// Some units at one price.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charge {
-    /// The unit.
     pub per: PricedUnit,
     /// The price of one, in millionths of the tenant's currency.
     pub price: u64,
-    /// Their number.
     pub units: u64,
 }
 
@@ -414,7 +409,6 @@ pub struct Statement {
     pub charges: Vec<Charge>,
     /// The service level that was agreed on last.
     pub agreed: SlaSpec,
-    /// The currency of the prices.
     pub currency: String,
     /// The work in the client's queues; `None` in a statement of feature level 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -428,7 +422,6 @@ pub struct Statement {
 }
 
 impl Statement {
-    /// The number of calls that a figure counts.
     pub fn count(&self, figure: StatementFigure) -> u64 {
         self.calls.get(figure.as_str()).copied().unwrap_or(0)
     }
@@ -473,7 +466,6 @@ impl Statement {
     }
 }
 
-/// Adds up a statement, record by record.
 #[derive(Clone, Debug, Default)]
 pub struct StatementBuilder {
     counts: [u64; StatementFigure::ALL.len()],
@@ -661,22 +653,16 @@ impl StatementBuilder {
 /// A statement as its client company got it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatementRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The client company.
     pub client: ClientName,
     /// The beginning of the month.
     pub from: TimeMs,
-    /// When it was made.
     pub made_at: TimeMs,
-    /// The node that has made it.
     pub node: NodeId,
-    /// Its sums.
     pub statement: Statement,
 }
 
 impl StatementRow {
-    /// Its key.
     pub fn key(&self) -> Vec<u8> {
         statement_key(&self.tenant, &self.client, self.from)
     }

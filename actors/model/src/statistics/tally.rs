@@ -65,9 +65,7 @@ named_enum! {
 /// The queue or agent that was counted.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Subject {
-    /// A queue.
     Queue(QueueName),
-    /// An agent.
     Agent(AgentId),
     /// A tier of customers with a goal of its own.
     Tier(String),
@@ -75,9 +73,7 @@ pub enum Subject {
     Ivr(String),
     /// A client's outbound and IVR calls, and its outcomes outside its queues. The rest is counted in its queues.
     Client(ClientName),
-    /// A queue's conversations of one channel.
     ChannelQueue(Medium, QueueName),
-    /// An agent's conversations of one channel.
     ChannelAgent(Medium, AgentId),
     /// One owner's [share](super::shares) of a queue or of its channel.
     QueueShare(String),
@@ -132,7 +128,6 @@ impl fmt::Debug for Subject {
 /// An event that is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fact {
-    /// A caller entered the queue.
     Entered,
     /// The agent's answer is committed.
     Answered {
@@ -154,7 +149,6 @@ pub enum Fact {
     CallbackTaken,
     /// The caller was lost while waiting because a node died.
     NodeLost,
-    /// A call was offered to an agent.
     Offered,
     /// An offer was not taken.
     Missed,
@@ -165,7 +159,6 @@ pub enum Fact {
     Talked {
         /// Talk without hold.
         talk_ms: u64,
-        /// Hold.
         hold_ms: u64,
     },
     /// A waiting caller asked for the advert.
@@ -193,21 +186,18 @@ pub enum Fact {
     Wrapped(u64),
     /// An agent was signed in for so long.
     Staffed {
-        /// For how long.
         ms: u64,
         /// Paused, unproductively, all the while.
         paused: bool,
         /// At a call or in wrap-up all the while.
         busy: bool,
     },
-    /// An agent's outbound call has ended.
     Outbound {
         /// The called party answered.
         connected: bool,
         /// The agent's talk time, including hold.
         talk_ms: u64,
     },
-    /// Wrap-up time after an outbound call.
     OutboundWrapped(u64),
     /// A call that started in the IVR has ended.
     Ivr {
@@ -220,7 +210,6 @@ pub enum Fact {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Tally")]
 pub struct StatsCounters {
-    /// Callers who entered the queue.
     pub entered: u64,
     /// Agent's answer committed.
     pub answered: u64,
@@ -238,7 +227,6 @@ pub struct StatsCounters {
     pub callback_taken: u64,
     /// Lost while waiting because a node died.
     pub node_lost: u64,
-    /// Offers to agents.
     pub offers: u64,
     /// Of these, not taken.
     pub missed: u64,
@@ -281,10 +269,8 @@ pub struct StatsCounters {
     /// Answered callers who have come to the same queue again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub called_again: u64,
-    /// Messages from customers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub messages_in: u64,
-    /// Messages to customers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub messages_out: u64,
     /// Parts that a provider has accepted, such as SMS segments.
@@ -323,7 +309,6 @@ pub struct StatsCounters {
 }
 
 impl StatsCounters {
-    /// Counts a fact.
     pub fn record(&mut self, fact: Fact) {
         match fact {
             Fact::Entered => self.entered += 1,
@@ -384,7 +369,6 @@ impl StatsCounters {
         }
     }
 
-    /// Adds another tally to this one.
     pub fn add(&mut self, other: &Self) {
         self.combine_counters(other, u64::saturating_add);
         for (reason, ms) in &other.pauses {
@@ -436,7 +420,6 @@ impl StatsCounters {
         }
     }
 
-    /// Adds pause time to a reason.
     pub fn record_pause(&mut self, reason: &str, ms: u64) {
         let sum = self.pauses.entry(reason.to_owned()).or_default();
         *sum = sum.saturating_add(ms);
@@ -557,9 +540,7 @@ pub fn permille(part: u64, whole: u64) -> Option<u64> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FigureRow")]
 pub struct StatsRow {
-    /// The subject's tenant.
     pub tenant: TenantId,
-    /// Queue or agent.
     pub subject: Subject,
     /// Everything counted since the cluster was created.
     pub tally: StatsCounters,
@@ -576,25 +557,20 @@ pub struct StatsRow {
 /// The counters of a queue that AMI shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueTotals {
-    /// Answered calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answered: u64,
     /// Those within the service level target.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answered_in_target: u64,
-    /// Abandoned calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub abandoned: u64,
     /// Those within the service level target.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub abandoned_in_target: u64,
-    /// The wait of answered calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answered_wait_ms: u64,
-    /// Talk time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub talk_ms: u64,
-    /// Hold time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hold_ms: u64,
 }
@@ -619,7 +595,6 @@ impl QueueTotals {
 }
 
 impl StatsRow {
-    /// Nothing was counted yet.
     pub fn new(tenant: TenantId, subject: Subject) -> Self {
         Self {
             tenant,
@@ -632,7 +607,6 @@ impl StatsRow {
     }
 }
 
-/// Key of a subject's rows.
 pub fn stats_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
     let mut key = tenant.as_str().as_bytes().to_vec();
     key.push(0);
@@ -660,7 +634,6 @@ pub fn interval_quarter(key: &[u8]) -> Option<TimeMs> {
 mod tests {
     use super::*;
 
-    /// A tally of these facts.
     fn tally(facts: &[Fact]) -> StatsCounters {
         let mut tally = StatsCounters::default();
         facts.iter().for_each(|fact| tally.record(*fact));

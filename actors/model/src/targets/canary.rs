@@ -42,21 +42,15 @@ impl Site {
 /// The current run of a canary.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CanaryRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The canary.
     pub name: String,
     /// The candidate. A rollback holds until the site names another.
     pub script: Script,
     /// Identifies the run; calls of an earlier one are not counted.
     pub run: u64,
-    /// The start of the run.
     pub started_at: TimeMs,
-    /// The calls of the existing version.
     pub baseline: Cohort,
-    /// The calls of the new version.
     pub candidate: Cohort,
-    /// Set once it is rolled back.
     pub rollback: Option<CanaryRollback>,
 }
 
@@ -126,29 +120,24 @@ impl Cohort {
     }
 }
 
-/// Why and when a canary stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CanaryRollback {
-    /// The time.
     pub at: TimeMs,
     /// The breached target; `None` for a manual rollback.
     pub target: Option<String>,
     /// The breach, or who rolled it back.
     pub reason: String,
-    /// It has yet to be e-mailed.
     pub is_mail_due: bool,
 }
 
 /// The version that a canary gave a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CanaryMark {
-    /// The canary.
     pub name: String,
     /// Its run; `None` if it had been rolled back.
     pub run: Option<u64>,
     /// The menu or flow that the call got.
     pub script: Script,
-    /// That is the new version.
     pub is_candidate: bool,
     /// In a CDR, the targets against which the call counted.
     pub missed: BTreeSet<String>,

@@ -75,7 +75,6 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Both samples together.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {
@@ -85,7 +84,6 @@ impl Sample {
     }
 }
 
-/// A metric's value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Measurement {
     /// `None` for an empty sample.
@@ -97,7 +95,6 @@ pub struct Measurement {
 /// A statistic that is shown beside a target to explain it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Driver {
-    /// Offered calls.
     Offered,
     /// Average speed of answer.
     Asa,
@@ -105,14 +102,11 @@ pub enum Driver {
     Aht,
     /// Offers that agents missed.
     Missed,
-    /// Transferred calls.
     Transfers,
-    /// Overflowed calls.
     Overflowed,
 }
 
 impl Driver {
-    /// Every driver.
     pub const ALL: [Self; 6] = [
         Self::Offered,
         Self::Asa,

@@ -21,9 +21,7 @@ use crate::time::TimeMs;
 /// A `[[target]]` of the site.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetSpec {
-    /// What has to be achieved.
     pub goal: Goal,
-    /// Who is accountable.
     pub owner: String,
     /// Recipients of breach notices.
     pub email: Vec<String>,
@@ -36,7 +34,6 @@ pub struct TargetSpec {
 /// The part of a target that decides its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Goal {
-    /// What is measured.
     pub metric: Metric,
     /// The worst value that still meets it.
     pub permille: u64,
@@ -130,20 +127,16 @@ pub fn percent_text(permille: u64) -> String {
 pub struct TargetCheck {
     /// The last day of its window, such as `2026-11-22`.
     pub day: String,
-    /// The start of the window.
     pub from: TimeMs,
     /// Its end, exclusive.
     pub to: TimeMs,
-    /// The result.
     pub measured: Measurement,
 }
 
 /// The status of a target. Changing its goal deletes the row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The target.
     pub name: String,
     /// The end of the last checked day.
     pub checked_to: TimeMs,
@@ -151,7 +144,6 @@ pub struct TargetRow {
     pub check: TargetCheck,
     /// When `check` was committed, if it is a breach.
     pub breached_at: Option<TimeMs>,
-    /// The breach has yet to be e-mailed.
     pub is_mail_due: bool,
 }
 
@@ -160,11 +152,9 @@ pub struct TargetRow {
 pub enum TargetChange {
     /// A day was checked against this goal.
     Checked(Goal, TargetCheck),
-    /// The target's breach was e-mailed.
     BreachMailed,
     /// Rolls the canary back manually.
     RollBack,
-    /// The canary's rollback was e-mailed.
     RollbackMailed,
     /// Starts the canary again with empty samples.
     Restart,

@@ -34,9 +34,7 @@ pub struct Training {
 /// A finished training call. It is kept as long as a CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrainingRow {
-    /// The call.
     pub call: CallId,
-    /// Scenario and trainee.
     pub training: Training,
     /// When it began to ring.
     pub started_at: TimeMs,

@@ -26,20 +26,15 @@ named_enum! {
 /// What one speaker said between two pauses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Utterance {
-    /// The channel.
     pub speaker: Speaker,
     /// Offset in the recording.
     pub start_ms: u64,
-    /// Offset of its end.
     pub end_ms: u64,
-    /// The recognised text.
     pub text: String,
 }
 
-/// The transcript of a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TranscriptRow {
-    /// The recording.
     pub recording: RecordingId,
     /// The endpoint in whose queue it waits.
     pub pending_at: Option<String>,
@@ -52,7 +47,6 @@ pub struct TranscriptRow {
 }
 
 impl TranscriptRow {
-    /// Reads the transcript of a recording.
     pub fn read(rows: &(impl RowsRead + ?Sized), recording: RecordingId) -> Option<Self> {
         decode_row(&rows.get(Table::Transcript, &recording.0.to_be_bytes())?)
     }
@@ -74,7 +68,6 @@ impl TranscriptRow {
     }
 }
 
-/// The prefix of an endpoint's keys in [`Table::TranscriptQueue`].
 pub fn queue_prefix(endpoint: &str) -> Vec<u8> {
     endpoint.bytes().chain([0]).collect()
 }
@@ -87,13 +80,11 @@ pub type KeywordHits = BTreeMap<String, Vec<(u64, String)>>;
 pub enum TranscriptChange {
     /// Queues the recording, or queues it again.
     Request,
-    /// The result.
     Done {
         /// Already masked.
         utterances: Vec<Utterance>,
         /// Matched by the proposer, because Unicode tables differ between versions.
         keywords: KeywordHits,
     },
-    /// The job is given up for this reason.
     Failed(String),
 }

@@ -119,7 +119,6 @@ impl<'u> TranscriptTokens<'u> {
     }
 }
 
-/// The keyword rules that a call of these queues matches.
 pub fn matching_rules(
     site: &Site,
     queues: &BTreeSet<QueueName>,

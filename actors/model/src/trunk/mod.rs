@@ -29,9 +29,7 @@ pub const UNREACHABLE: Cause = Cause {
 /// The part of a trunk's state that cannot be derived from its live legs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrunkRow {
-    /// The trunk's tenant.
     pub tenant: TenantId,
-    /// Its name in the site file.
     pub name: TrunkName,
     /// Highest number of channels in use at a time so far.
     pub peak: u32,
@@ -63,12 +61,10 @@ pub struct TrunkRow {
     pub doubted_until: TimeMs,
 }
 
-/// How our registration at a carrier stands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrunkRegistration {
     /// True while the registrar has our address.
     pub is_up: bool,
-    /// Since when that is so.
     pub since: TimeMs,
     /// Since when attempts fail; `None` if the last one did not.
     pub failing_since: Option<TimeMs>,
@@ -123,18 +119,14 @@ named_enum! {
     }
 }
 
-/// The known state of a destination.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Destination {
-    /// Whether it answers.
     pub reach: TrunkReachability,
-    /// Since when.
     pub since: TimeMs,
     /// The last failure, a SIP status; 408 for no answer.
     pub status: u16,
     /// Failures in a row.
     pub failures: u32,
-    /// When it failed last.
     pub failed_at: TimeMs,
     /// True when a check found this state, false when a call did.
     pub checked: bool,
@@ -151,7 +143,6 @@ impl Destination {
 }
 
 impl TrunkRow {
-    /// A trunk nobody has used.
     pub fn new(tenant: TenantId, name: TrunkName) -> Self {
         Self {
             tenant,
@@ -192,7 +183,6 @@ impl TrunkRow {
         cps == 0 || recent.map(|(_, count)| *count).sum::<u32>() < cps
     }
 
-    /// Notes that a call begins now.
     pub fn record_call_start(&mut self, cps: u32, now: TimeMs) {
         self.seized += 1;
         self.begun.retain(|(at, _)| now.since(*at) < 1_000);
@@ -265,7 +255,6 @@ impl CallerId {
         matches!(self, Self::Own { .. }) && *self != Self::default()
     }
 
-    /// The number shown beyond the trunk for a caller with this one.
     pub fn presented_number(&self, number: &str) -> String {
         match self {
             Self::Fixed(fixed) => fixed.clone(),

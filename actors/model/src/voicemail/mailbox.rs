@@ -15,7 +15,6 @@ use crate::recording::RecordingRow;
 use crate::time::TimeMs;
 use crate::voicemail::prompts::VoicemailPrompt;
 
-/// The tenant, the mailbox, and the message.
 pub type VoicemailKey = (TenantId, MailboxName, RecordingId);
 
 /// A message in a mailbox, or the greeting that its owner has spoken.
@@ -24,17 +23,13 @@ pub type VoicemailKey = (TenantId, MailboxName, RecordingId);
 pub struct VoicemailRow {
     /// Its id, which is that of its sound.
     pub id: RecordingId,
-    /// The tenant of the mailbox.
     pub tenant: TenantId,
-    /// The mailbox.
     pub mailbox: MailboxName,
-    /// The caller who has left it.
     pub from: Caller,
     /// The number that the caller had dialled.
     pub to: String,
     /// The customer who called, if known.
     pub customer: Option<CustomerId>,
-    /// The call in which it was left.
     pub call: CallId,
     /// When the caller began to speak.
     pub left_at: TimeMs,
@@ -42,7 +37,6 @@ pub struct VoicemailRow {
     pub ended_at: Option<TimeMs>,
     /// When somebody heard it first.
     pub heard_at: Option<TimeMs>,
-    /// True for the greeting of the mailbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_greeting: bool,
     /// True while it is still to be sent by e-mail.
@@ -65,7 +59,6 @@ pub struct VoicemailRow {
     pub is_unscreened: bool,
 }
 
-/// The greetings that can be recorded for a voicemail box.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GreetingKind {
     /// Plays unless another one applies.
@@ -78,7 +71,6 @@ pub enum GreetingKind {
 }
 
 impl VoicemailRow {
-    /// Its key.
     pub fn key(&self) -> VoicemailKey {
         (self.tenant.clone(), self.mailbox.clone(), self.id)
     }
@@ -104,7 +96,6 @@ impl VoicemailRow {
             .map_or(limits::MESSAGE_MS_MAX, |_| self.length_ms())
     }
 
-    /// The row of its sound.
     pub fn recording(&self) -> RecordingRow {
         RecordingRow {
             from: self.from.number.clone(),
@@ -116,12 +107,9 @@ impl VoicemailRow {
     }
 }
 
-/// Messages of a mailbox, counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VoicemailCounts {
-    /// Those that nobody has heard.
     pub new: usize,
-    /// The others.
     pub heard: usize,
 }
 
@@ -131,11 +119,9 @@ pub struct VoicemailCounts {
 pub struct CallerRecording {
     /// The message or greeting that it becomes.
     pub recording: RecordingId,
-    /// When the caller began.
     pub since: TimeMs,
 }
 
-/// A sound that is heard in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MailSound")]
 pub enum MailboxAudio {

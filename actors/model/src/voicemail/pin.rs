@@ -16,11 +16,8 @@ pub const PIN_LENGTH: RangeInclusive<usize> = 4..=12;
 /// A PIN that overrides the site file's.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoicemailPinRow {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The owner of the voicemail box.
     pub extension: Extension,
-    /// The PIN.
     pub hash: PinHash,
 }
 

@@ -7,7 +7,6 @@ use crate::ivr::numerals::{Numerals, number, quantity};
 /// Digits of a caller's number that are read out; the rest is left out.
 const DIGITS_MAX: usize = 15;
 
-/// Something that is said in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MailWords")]
 pub enum VoicemailPrompt {
@@ -22,12 +21,7 @@ pub enum VoicemailPrompt {
     /// To the owner: type the PIN.
     Pin,
     /// To the owner: how many messages there are.
-    Count {
-        /// Those that nobody has heard.
-        new: u16,
-        /// The others.
-        heard: u16,
-    },
+    Count { new: u16, heard: u16 },
     /// To the owner: the next message is from this number; empty if it is not known.
     From(String),
     /// To the owner: which keys there are for a message.

@@ -52,7 +52,6 @@ impl State {
             .then_some(rule)
     }
 
-    /// The callback that a customer has in a queue.
     pub fn callback_of_caller(
         &self,
         tenant: &TenantId,
@@ -155,7 +154,6 @@ impl State {
     }
 }
 
-/// The facts that decide a callback's turn in a queue.
 pub fn callback_priority_factors(row: &CallbackRow, spec: &QueueSpec) -> PriorityFactors {
     PriorityFactors {
         order: row.order,

@@ -13,10 +13,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 use crate::acd::queues::priority_factors;
 
-/// Why a caller still waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LiveWaitReason<'s> {
-    /// The call rings at this agent.
     Rings(&'s AgentId),
     /// The caller waits for this agent, who is in this state.
     Kept(&'s AgentId, AgentState),

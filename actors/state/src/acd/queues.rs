@@ -31,7 +31,6 @@ impl State {
             .map(|before| before + 1)
     }
 
-    /// A queue's part of the site.
     pub fn queue_spec(&self, queue: &TenantKey<QueueName>) -> Option<&QueueSpec> {
         self.site(&queue.0)?.queues.get(&queue.1)
     }
@@ -168,7 +167,6 @@ impl State {
     }
 }
 
-/// The facts that decide a caller's turn in a queue.
 pub fn priority_factors(visit: &QueueEntry, spec: &QueueSpec) -> PriorityFactors {
     PriorityFactors {
         order: visit.order,

@@ -12,7 +12,6 @@ use strowger_model::statistics::tally::Subject;
 use crate::State;
 
 impl State {
-    /// How a queue treats the callers who wait in it.
     pub fn queue_treatment(&self, key: &TenantKey<QueueName>) -> Option<&Treatment> {
         let spec = self.site(&key.0)?.queues.get(&key.1)?;
         Some(&spec.treatment)

@@ -6,7 +6,6 @@ use strowger_model::site::Alerting;
 use crate::State;
 
 impl State {
-    /// The Alert-Info header for a phone that is about to ring.
     pub fn alert_info(&self, call: &CallRow, role: &LegRole) -> Option<&str> {
         self.alerting(call, role, |one| one.alert_info.as_deref())
     }

@@ -17,7 +17,6 @@ use crate::State;
 /// A party as a phone of the house is shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresentedParty {
-    /// Its number and name.
     pub shown: PresentedCallerId,
     /// The customer who this is: the name kept with the customer comes first.
     pub customer: Option<CustomerId>,

@@ -59,7 +59,6 @@ impl State {
         }
     }
 
-    /// The party at the far end of a leg.
     pub fn endpoint_at(&self, call: &CallRow, leg: &LegRow) -> CallEndpoint {
         let is_outside = |leg: &&LegRow| match leg.role {
             LegRole::Caller => call.from.extension.is_none() || call.callback.is_some(),

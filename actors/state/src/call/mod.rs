@@ -14,7 +14,6 @@ use crate::State;
 use crate::table::RowTable;
 
 impl State {
-    /// The call that has this leg now.
     pub fn call_of_leg(&self, leg: LegId) -> Option<&CallRow> {
         let joined = self.joined_call(leg).and_then(|call| self.calls.get(&call));
         joined.or_else(|| self.calls.values().find(|call| call.leg(leg).is_some()))

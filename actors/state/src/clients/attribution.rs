@@ -109,7 +109,6 @@ impl State {
         pending.cloned().or_else(|| read_cdr(rows, id))
     }
 
-    /// The client of a live call.
     pub fn served_client(&self, call: &CallRow) -> Option<ClientName> {
         self.client_in_queue(call, call.attribution().queue())
     }
@@ -120,7 +119,6 @@ impl State {
             .or_else(|| self.outbound_client(call))
     }
 
-    /// The client of an agent's previous call.
     pub fn last_client(&self, tenant: &TenantId, last: &LastTalk) -> Option<ClientName> {
         last.client
             .clone()

@@ -15,7 +15,6 @@ use strowger_model::ids::NodeId;
 use crate::State;
 
 impl State {
-    /// The current inputs of address placement.
     pub fn placement(&self) -> Placement<'_> {
         let zones = self.first_site().map(|row| &row.site.preferred_zones);
         Placement {
@@ -27,12 +26,10 @@ impl State {
         }
     }
 
-    /// The zone of a node, if it has one.
     pub fn node_zone(&self, node: NodeId) -> Option<&str> {
         self.nodes.get(&node)?.zone()
     }
 
-    /// True if both nodes have a zone, and not the same.
     pub fn in_different_zones(&self, one: NodeId, other: NodeId) -> bool {
         let zones = self.node_zone(one).zip(self.node_zone(other));
         zones.is_some_and(|(one, other)| one != other)

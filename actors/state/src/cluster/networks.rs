@@ -14,7 +14,6 @@ impl State {
         self.addresses.values().any(|row| row.membership.is_some())
     }
 
-    /// True if the service addresses are on more than one network.
     pub fn has_several_networks(&self) -> bool {
         self.addresses.values().any(|row| row.network() > 0)
     }

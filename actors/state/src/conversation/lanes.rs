@@ -26,12 +26,10 @@ impl State {
             || spec().is_some_and(|spec| spec.assume_inbox)
     }
 
-    /// The configuration of a channel account.
     pub fn account_spec(&self, tenant: &TenantId, account: &AccountId) -> Option<&AccountSpec> {
         self.site(tenant)?.accounts.get(account)
     }
 
-    /// False outside an account's business hours.
     pub fn account_is_open(&self, tenant: &TenantId, account: &AccountId) -> bool {
         let hours = self
             .account_spec(tenant, account)
@@ -47,7 +45,6 @@ impl State {
         })
     }
 
-    /// The open conversations of an account.
     pub fn open_conversations(&self, tenant: &TenantId, account: &AccountId) -> usize {
         self.conversation_index
             .open

@@ -15,7 +15,6 @@ use super::personal_data::{ErasureAction, SubjectScanner};
 use crate::tables::calls::RECORDING;
 use crate::tables::{self, PersonalData, RowRef};
 
-/// What an erasure would do.
 #[derive(Debug, Default)]
 pub struct ErasurePreview {
     /// The rows that it would change.

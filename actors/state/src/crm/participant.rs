@@ -13,11 +13,8 @@ use crate::tables::Context;
 
 /// A message of another person's conversation that somebody wrote or received.
 pub struct Participation {
-    /// The message.
     pub message: Message,
-    /// Their address in it.
     pub address: String,
-    /// They wrote it.
     pub is_author: bool,
 }
 

@@ -60,7 +60,6 @@ pub fn searched_tables() -> Vec<Table> {
     tables
 }
 
-/// The fate of a row when the person is erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ErasureAction {
     /// It has nothing of the person, or has to be kept.
@@ -103,7 +102,6 @@ pub struct SubjectScanner<'a> {
 }
 
 impl<'a> SubjectScanner<'a> {
-    /// Looks for this person in the rows of a tenant with this site.
     pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a DataSubject) -> Self {
         // Somebody may have written a number of the house on a card. Nobody is found by that.
         let is_outside = |number: &String| {
@@ -146,7 +144,6 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// What the erasure does with a stored row.
     pub fn action_for(
         &self,
         rows: &dyn RowsRead,
@@ -259,7 +256,6 @@ impl<'a> SubjectScanner<'a> {
             .or_else(|| self.without_name(text, self.without(text)))
     }
 
-    /// The context of the row at `key`.
     pub fn context<'c>(&'c self, rows: &'c dyn RowsRead, key: &'c [u8]) -> Context<'c> {
         Context {
             site: self.site,
@@ -623,7 +619,6 @@ impl<'a> SubjectScanner<'a> {
         (erased != *row).then_some(erased)
     }
 
-    /// The same for a job.
     pub(crate) fn redact_job(&self, row: &JobRow) -> Option<JobRow> {
         let mut erased = row.clone();
         if let Some(error) = self.without_quote(&row.status.error) {

@@ -27,7 +27,6 @@ impl State {
         })
     }
 
-    /// The keys that answer the present prompt of a mailbox.
     fn mailbox_expects(&self, call: &CallRow) -> Option<ExpectedInput> {
         match &call.stage {
             Stage::VoicemailDeposit(leaving) => Some(self.deposit_expected_digits(call, leaving)),

@@ -9,7 +9,6 @@ use strowger_model::site::CampaignSpec;
 use crate::State;
 
 impl State {
-    /// A campaign's configuration.
     pub fn campaign_spec(&self, (tenant, name): &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         self.site(tenant)?.campaign(name)
     }

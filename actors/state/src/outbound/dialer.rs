@@ -14,7 +14,6 @@ use crate::State;
 /// An agent who is to get a task.
 pub struct Taker {
     pub key: TenantKey<AgentId>,
-    /// The station.
     pub station: TenantKey<Extension>,
 }
 
@@ -85,7 +84,6 @@ impl State {
         u64::try_from(waiting.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
-    /// True if an agent may be given a campaign call now.
     pub(crate) fn can_take_task(&self, agent: &TenantKey<AgentId>) -> bool {
         self.is_ready_now(agent) && self.task_taker(agent, None).is_ok()
     }
@@ -102,7 +100,6 @@ impl State {
         ready.into_iter().map(|(agent, _)| agent.clone()).collect()
     }
 
-    /// The progressive campaigns in which an agent takes part.
     pub fn progressive_campaigns(
         &self,
         (tenant, id): &TenantKey<AgentId>,

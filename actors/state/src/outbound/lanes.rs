@@ -48,12 +48,10 @@ impl State {
         })
     }
 
-    /// A lead's list.
     pub fn list_of(&self, task: &Task) -> Option<&LeadList> {
         self.lead_lists.get(&task.list_key()?)
     }
 
-    /// The lanes of a campaign's active lists.
     pub fn active_lanes<'s>(
         &'s self,
         tenant: &TenantId,
@@ -65,7 +63,6 @@ impl State {
             .flat_map(|list| list.lanes.iter().map(move |lane| (list, lane)))
     }
 
-    /// When the first lead on a campaign's lists is due.
     pub fn next_lead_due(&self, tenant: &TenantId, campaign: &CampaignName) -> Option<TimeMs> {
         self.active_lanes(tenant, campaign)
             .map(|(_, lane)| lane.ready_at())

@@ -124,7 +124,6 @@ impl State {
     }
 }
 
-/// The task of a campaign message.
 pub fn task_id(message: &Message) -> Option<strowger_model::ids::TaskId> {
     message
         .content

@@ -11,7 +11,6 @@ use strowger_model::site::Site;
 
 use crate::State;
 
-/// Subscriptions by the extension that they watch.
 pub type WatcherIndex = BTreeMap<TenantKey<Extension>, BTreeSet<SubscriptionKey>>;
 
 impl State {
@@ -89,12 +88,10 @@ impl State {
         })
     }
 
-    /// The extensions that phones watch.
     pub fn watched_extensions(&self) -> impl Iterator<Item = &TenantKey<Extension>> {
         self.watched.keys()
     }
 
-    /// The subscriptions to an extension.
     pub fn watchers(
         &self,
         extension: &TenantKey<Extension>,

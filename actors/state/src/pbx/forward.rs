@@ -18,9 +18,7 @@ pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
 /// An extension that forwarded a call, as a far end is shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiversionEntry {
-    /// Its number.
     pub number: String,
-    /// Why it did.
     pub why: ForwardReason,
 }
 

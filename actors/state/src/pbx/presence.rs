@@ -9,12 +9,10 @@ use strowger_model::ids::{Extension, LegId, TenantKey};
 
 use crate::State;
 
-/// The state of an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExtensionState {
     /// No call is at its phones.
     Free,
-    /// A call rings there.
     Rings,
     /// Somebody there talks, holds, waits or dials.
     Talks,
@@ -32,9 +30,7 @@ pub struct ExtensionActivity {
 /// A call that was answered or begun at an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExtensionCall {
-    /// The leg to the phone.
     pub leg: LegId,
-    /// The call was begun there.
     pub was_begun_there: bool,
 }
 

@@ -15,18 +15,15 @@ impl State {
             > Some(0)
     }
 
-    /// True while this phone is known not to answer.
     pub fn is_phone_unreachable(&self, phone: &TenantKey<PhoneName>) -> bool {
         self.failing.contains_key(phone)
     }
 
-    /// True while the phone of this extension is known not to answer.
     pub fn is_station_unreachable(&self, station: &TenantKey<Extension>) -> bool {
         let phone = PhoneName::Extension(station.1.clone());
         self.is_phone_unreachable(&(station.0.clone(), phone))
     }
 
-    /// Why an agent has no phone, in words.
     pub fn no_phone_reason(&self, agent: &AgentRow) -> String {
         let own = self.phones_of(agent);
         let failing = own.iter().find_map(|phone| self.failing.get(phone));
@@ -45,7 +42,6 @@ impl State {
         phones.map(|phone| (agent.tenant.clone(), phone)).collect()
     }
 
-    /// The state of an agent's phone.
     pub fn phone_state(&self, agent: &AgentRow) -> PhoneState {
         self.phone_state_where(agent, |extension| self.is_reachable(extension))
     }

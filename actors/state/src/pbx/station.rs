@@ -41,7 +41,6 @@ impl State {
         Some((call.tenant.clone(), extension))
     }
 
-    /// The agent at the far end of a leg.
     pub fn agent_of_leg(&self, call: &CallRow, leg: &LegRow) -> Option<AgentId> {
         let extension = match &leg.role {
             LegRole::Agent(agent) => return Some(agent.clone()),
@@ -52,7 +51,6 @@ impl State {
         self.signed_in_at(&(call.tenant.clone(), extension))
     }
 
-    /// The agent who is signed in at an extension.
     pub fn signed_in_at(&self, station: &TenantKey<Extension>) -> Option<AgentId> {
         let is_signed_in = |agent: &&AgentId| {
             let row = self.agents.get(&(station.0.clone(), (*agent).clone()));

@@ -16,7 +16,6 @@ pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> Encryp
 }
 
 impl State {
-    /// The same for the far end of a leg.
     pub fn leg_security(&self, call: &CallRow, leg: &LegRow) -> EncryptionPolicy {
         let Some(site) = self.site(&call.tenant) else {
             return EncryptionPolicy::Off;

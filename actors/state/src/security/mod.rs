@@ -73,7 +73,6 @@ impl State {
         !extensions.iter().any(has_phone)
     }
 
-    /// How many sources are held back.
     pub fn banned_sources(&self) -> usize {
         let sources: BTreeSet<IpAddr> = self.bans.keys().map(|(source, _)| *source).collect();
         sources.len()

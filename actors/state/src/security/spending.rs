@@ -89,13 +89,11 @@ impl State {
         self.trunk_limit_hit(&outgoing, &trunk.1)
     }
 
-    /// True if customers with this number can be called back.
     pub fn can_call_back(site: &Site, number: &str) -> bool {
         let number = site.normalize_number(number);
         LimitSpec::default().allows_number(&site.tariff.numbers, &number, true)
     }
 
-    /// The limit for which a trunk does not take a call.
     pub fn trunk_limit_hit(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Option<Limit> {
         self.limit_reached(&Payer::Trunk(trunk.clone()), outgoing)
     }

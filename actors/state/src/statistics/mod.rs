@@ -10,9 +10,7 @@ use crate::State;
 /// A caller who has come to a queue, or was answered there.
 #[derive(Clone, Debug)]
 pub struct QueueContact {
-    /// The call.
     pub call: CallId,
-    /// The queue.
     pub queue: QueueName,
     /// The agent who has answered; `None` for a caller who has only come.
     pub agent: Option<AgentId>,

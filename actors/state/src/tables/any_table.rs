@@ -13,7 +13,6 @@ use crate::State;
 use crate::crm::personal_data::{ErasureAction, SubjectScanner};
 use crate::table::RowKey;
 
-/// The personal data in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PersonalData {
     /// See [`Subject::None`].
@@ -30,19 +29,13 @@ pub enum PersonalData {
 
 /// Any table. Methods take stored values.
 pub trait AnyTable: Sync {
-    /// Its number and name.
     fn table(&self) -> Table;
-    /// Its personal data.
     fn personal_data(&self) -> PersonalData;
-    /// True if rows can belong to a client.
     fn has_client(&self) -> bool;
     /// `None` unless rows are deleted by their own age.
     fn period(&self) -> Option<Period>;
-    /// Whether this build can decode a row.
     fn is_readable(&self, key: &[u8], value: &[u8]) -> bool;
-    /// A row's client.
     fn client(&self, at: &Context<'_>, value: &[u8]) -> Option<ClientName>;
-    /// Whether a row belongs to a person.
     fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool;
     /// True if an erasure searches it on disk.
     fn is_searched(&self) -> bool;
@@ -68,7 +61,6 @@ pub trait AnyTable: Sync {
 }
 
 impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
-    /// Decodes a stored row.
     pub fn decode(&self, key: &[u8], value: &[u8]) -> Option<R> {
         match self.key {
             Key::Raw(read) => read(key, value),
@@ -76,7 +68,6 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
         }
     }
 
-    /// Reads the row at a key.
     pub fn read(&self, rows: &dyn RowsRead, key: &[u8]) -> Option<R> {
         self.decode(key, &rows.get(self.table, key)?)
     }
@@ -97,7 +88,6 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
         }
     }
 
-    /// Whether a row belongs to a person.
     pub fn is_owned_by(&self, person: &SubjectScanner<'_>, at: &Context<'_>, row: &R) -> bool {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) | Subject::Cached(_) => false,

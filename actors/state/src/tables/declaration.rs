@@ -24,7 +24,6 @@ pub type Decoder<R> = fn(&[u8], &[u8]) -> Option<R>;
 
 /// A table with rows of type `R` and keys of type `K`.
 pub struct Declaration<R, K = Vec<u8>> {
-    /// Its number and name.
     pub table: Table,
     /// The first feature level that writes it.
     pub level: u32,
@@ -32,13 +31,11 @@ pub struct Declaration<R, K = Vec<u8>> {
     pub contents: &'static str,
     /// Where a row is stored.
     pub key: Key<R, K>,
-    /// The client that a row belongs to.
     pub client: Client<R>,
     /// The customer or caller whom a row is about.
     pub subject: Subject<R>,
     /// The row that a row is part of.
     pub parent: Option<Accessor<R, RowRef>>,
-    /// When a row is deleted.
     pub retention: Retention<R>,
 }
 
@@ -88,7 +85,6 @@ pub enum Subject<R> {
     Cached(Erasure<R>),
 }
 
-/// What an erasure does with a table.
 pub enum Erasure<R> {
     /// Deletes the person's rows. Other rows on disk lose the person's numbers.
     Delete,
@@ -107,9 +103,7 @@ pub enum Erasure<R> {
 /// What an accessor may read besides its row.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
-    /// The current site.
     pub site: &'a Site,
-    /// All tables.
     pub rows: &'a dyn RowsRead,
     /// The row's stored key.
     pub key: &'a [u8],

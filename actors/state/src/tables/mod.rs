@@ -98,7 +98,6 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     registry
 });
 
-/// A table's declaration.
 pub fn declaration(table: Table) -> &'static dyn AnyTable {
     REGISTRY.tables[table as usize]
         .unwrap_or_else(|| panic!("declare and register {table:?} in src/tables"))

@@ -14,7 +14,6 @@ use crate::State;
 /// Given a parent's key, returns the keys of the rows to delete before it.
 pub type Cascade = fn(&dyn RowsRead, &[u8]) -> Vec<Vec<u8>>;
 
-/// When a table's rows are deleted.
 pub enum Retention<R> {
     /// By the retention sweep, which asks for each row's age in key order.
     Swept(Period, fn(&Expiry<'_>, &R) -> Age),
@@ -28,11 +27,9 @@ pub enum Retention<R> {
     WithParent,
     /// Not by age, but on this event.
     Until(&'static str),
-    /// Never.
     Forever,
 }
 
-/// A retention period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Period {
     /// `records_days`.
@@ -50,7 +47,6 @@ pub enum Period {
 /// The sweep's verdict on a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Age {
-    /// It is deleted.
     Expired,
     /// It stays, and so do all later rows.
     Young,

@@ -10,7 +10,6 @@ use strowger_model::trunk::TrunkReachability;
 use crate::State;
 
 impl State {
-    /// Whether a trunk can be reached: one of its destinations suffices.
     pub fn trunk_reachability(&self, trunk: &TenantKey<TrunkName>) -> TrunkReachability {
         let spec = self
             .site(&trunk.0)
@@ -21,7 +20,6 @@ impl State {
         reaches.max().unwrap_or(TrunkReachability::Unknown)
     }
 
-    /// Whether one destination of a trunk answers.
     pub fn destination_reachability(
         &self,
         trunk: &TenantKey<TrunkName>,

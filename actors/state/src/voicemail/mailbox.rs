@@ -9,12 +9,10 @@ use strowger_model::voicemail::mailbox::{GreetingKind, VoicemailCounts, Voicemai
 use crate::State;
 
 impl State {
-    /// A mailbox of the site.
     pub fn mailbox_spec(&self, key: &TenantKey<MailboxName>) -> Option<&MailboxSpec> {
         self.site(&key.0)?.mailboxes.all.get(&key.1)
     }
 
-    /// True if an extension has a mailbox.
     pub fn has_mailbox(&self, key: &TenantKey<Extension>) -> bool {
         let all = self.site(&key.0).map(|site| &site.mailboxes.all);
         let Some(all) = all.filter(|all| !all.is_empty()) else {
@@ -50,7 +48,6 @@ impl State {
         tenures.succession(&extension, user.grant_id())
     }
 
-    /// How many messages a mailbox has.
     pub fn voicemail_counts(&self, key: &TenantKey<MailboxName>) -> VoicemailCounts {
         self.voicemail_counts_from(key, 0)
     }
@@ -71,7 +68,6 @@ impl State {
         VoicemailCounts { new, heard }
     }
 
-    /// The message with this id.
     pub fn voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
         self.voicemail_or_greeting(id)
             .filter(|row| row.is_message())
@@ -83,7 +79,6 @@ impl State {
         rows.find(|row| row.id == id && row.ended_at.is_some() && row.removal.is_none())
     }
 
-    /// The address that gets the messages of a mailbox by e-mail.
     pub fn email_of(&self, key: &TenantKey<MailboxName>) -> Option<&str> {
         self.mailbox_spec(key)?.email.as_deref()
     }
@@ -100,7 +95,6 @@ impl State {
         })
     }
 
-    /// The greeting that the owner of a mailbox has spoken.
     pub fn personal_greeting(
         &self,
         key: &TenantKey<MailboxName>,

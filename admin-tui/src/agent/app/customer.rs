@@ -11,13 +11,11 @@ use super::required::SKIP_REASONS;
 use super::{App, Effect, Mode};
 use crate::error::{self, Failure};
 
-/// Gives one command.
 fn give(action: Action) -> Vec<Effect> {
     vec![Effect::Give(vec![action])]
 }
 
 impl App {
-    /// Carries out such a key.
     pub(super) fn act_for_customer(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         let call = self.desk.call.as_ref().map(|call| call.id.to_string());
         let call = call.unwrap_or_default();
@@ -233,7 +231,6 @@ impl App {
         })
     }
 
-    /// A case was read or changed.
     pub(super) fn case_loaded(&mut self, read: Result<Case, Failure>, now: i64) {
         let case = match read {
             Ok(case) => case,
@@ -248,7 +245,6 @@ impl App {
         self.cases.update(case, &mut self.desk);
     }
 
-    /// Saves now what is typed about the customer.
     pub(super) fn save_customer_input(&mut self) -> Vec<Effect> {
         let rest = self.talk.flush().into_iter();
         rest.map(|action| Effect::Give(vec![action])).collect()
@@ -268,7 +264,6 @@ impl App {
             .collect()
     }
 
-    /// Chooses one of the agent's cases.
     pub(super) fn pick_case(&mut self, place: usize) -> Vec<Effect> {
         let id = self.cases.select(&self.desk, place);
         id.map(Effect::Open).into_iter().collect()

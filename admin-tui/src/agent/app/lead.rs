@@ -22,7 +22,6 @@ fn part(call: String, act: AgentKeyAction, text: String) -> Action {
     }
 }
 
-/// A lead on the agent's list in a few words.
 pub fn lead_summary(lead: &DueLead) -> String {
     let parts = [&lead.name, &lead.interest, &lead.product, &lead.note];
     let parts: Vec<&str> = parts.into_iter().flatten().map(String::as_str).collect();
@@ -86,7 +85,6 @@ impl App {
         Vec::new()
     }
 
-    /// Products were found for these words.
     pub(super) fn products_loaded(
         &mut self,
         (call, words): (String, String),

@@ -56,7 +56,6 @@ impl App {
         Effect::Give(actions)
     }
 
-    /// Skips the fields for the reason at this index.
     pub(super) fn skip_fields(&self, index: usize) -> Option<Effect> {
         let request = FieldSkipRequest {
             reason: SKIP_REASONS.get(index)?.0.to_owned(),

@@ -155,7 +155,6 @@ impl App {
         step.is_some_and(|step| step.choices.get(place).is_some())
     }
 
-    /// Adds a letter to the text that is being typed.
     pub(super) fn type_char(&mut self, letter: char, now: i64) {
         (self.typed_at, self.doubted) = (now, None);
         match &mut self.mode {

@@ -94,7 +94,6 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     rows
 }
 
-/// The required fields that prolong wrap-up.
 pub(super) fn required(app: &App) -> Option<Row> {
     let titles: Vec<&str> = required_fields(&app.desk)
         .iter()
@@ -153,7 +152,6 @@ fn worth(value: &ComputedValue) -> Option<String> {
     is_seen.then(|| format!("{}: {}", value.title, value.value))
 }
 
-/// The campaign for which the agent calls.
 fn campaign(app: &App, task: &DeskTask) -> String {
     let title = match task.title.as_str() {
         "" => task.campaign.as_str(),

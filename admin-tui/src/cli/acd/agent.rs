@@ -97,7 +97,6 @@ pub(crate) enum NameMatchMode {
     Name,
 }
 
-/// Runs a verb of agents.
 pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
     let act = |id: String, action: &dyn Fn(String) -> Action| {
         let run = |agent: &str| session.act(action(agent.to_owned()));

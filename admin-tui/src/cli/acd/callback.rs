@@ -23,7 +23,6 @@ pub enum CallbackVerb {
     },
 }
 
-/// Runs a verb of callbacks.
 pub fn callback(session: &Session, verb: CallbackVerb) -> Result<Exit, Failure> {
     match verb {
         CallbackVerb::Cancel { id } => session.act(Action::CallbackCancel { callback: id }),

@@ -59,7 +59,6 @@ pub struct StartArgs {
     no_callback: bool,
 }
 
-/// Runs a verb of outage mode.
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
         OutageVerb::List(asked) => {

@@ -19,7 +19,6 @@ pub enum QueueVerb {
         /// Only queues with waiting calls
         #[arg(long)]
         waiting: bool,
-        /// Order and time.
         #[command(flatten)]
         order: ListDisplayArgs,
     },
@@ -48,7 +47,6 @@ pub enum QueueVerb {
     Leave(MemberArgs),
     /// Pause an agent in one queue
     Pause {
-        /// Queue and agent.
         #[command(flatten)]
         member: MemberArgs,
         /// Reason code; defaults to the first one configured
@@ -59,7 +57,6 @@ pub enum QueueVerb {
     Unpause(MemberArgs),
     /// Set an agent's penalty in one queue, until logout
     Penalty {
-        /// Queue and agent.
         #[command(flatten)]
         member: MemberArgs,
         /// Ready agents with a lower penalty get offers first
@@ -104,7 +101,6 @@ impl MemberArgs {
     }
 }
 
-/// Runs a verb of queues.
 pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
     match verb {
         QueueVerb::List { waiting, order } => {

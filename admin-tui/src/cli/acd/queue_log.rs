@@ -30,7 +30,6 @@ pub struct LogArgs {
     whole_calls: bool,
 }
 
-/// Prints the log.
 pub fn run(session: &Session, mut args: LogArgs) -> Result<Exit, Failure> {
     let mut result = Ok(fetch(session, &args)?);
     let mut is_reconnecting = false;

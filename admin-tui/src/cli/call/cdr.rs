@@ -105,7 +105,6 @@ pub struct CdrFilterArgs {
 /// Selects records for a list.
 #[derive(Debug, Default, clap::Args)]
 pub struct ListArgs {
-    /// The conditions.
     #[command(flatten)]
     pub selection: CdrFilterArgs,
     /// Maximum rows (default 100)
@@ -117,7 +116,6 @@ pub struct ListArgs {
     /// Page forward from this cursor, oldest first; "" starts at the oldest CDR
     #[arg(long, value_name = "CURSOR", conflicts_with_all = ["last", "before"])]
     pub after: Option<String>,
-    /// Order and time.
     #[command(flatten)]
     pub order: ListDisplayArgs,
 }
@@ -127,7 +125,6 @@ pub struct ListArgs {
 pub struct ExportArgs {
     /// Output file (.xlsx or .csv); overwritten if it exists
     pub file: PathBuf,
-    /// The conditions.
     #[command(flatten)]
     pub selection: CdrFilterArgs,
     /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
@@ -135,7 +132,6 @@ pub struct ExportArgs {
     pub separator: Option<Separator>,
 }
 
-/// Runs a verb of call records.
 pub fn run(session: &Session, verb: &CdrVerb) -> Result<Exit, Failure> {
     match verb {
         CdrVerb::List(asked) => list(session, asked),
@@ -227,7 +223,6 @@ impl<'c> Pages<'c> {
     }
 }
 
-/// Lists the selected records.
 pub fn list(session: &Session, asked: &ListArgs) -> Result<Exit, Failure> {
     asked.order.check(&shape::CDR)?;
     let mut more = None;

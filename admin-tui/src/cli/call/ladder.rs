@@ -20,7 +20,6 @@ use crate::text;
 pub struct LadderArgs {
     /// ID of an active or ended call
     pub id: String,
-    /// Output options
     #[command(flatten)]
     pub form: TraceArgs,
 }

@@ -210,7 +210,6 @@ pub struct MonitorTargetArgs {
 /// How to take part in it.
 #[derive(Debug, clap::Args)]
 pub struct MonitorArgs {
-    /// The talk and the phone.
     #[command(flatten)]
     pub to: MonitorTargetArgs,
     /// Whisper: only the agent hears you
@@ -224,7 +223,6 @@ pub struct MonitorArgs {
     pub take_over: bool,
 }
 
-/// Runs a verb of calls.
 pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     match verb {
         CallVerb::List(asked) => listing::calls(session, &asked),

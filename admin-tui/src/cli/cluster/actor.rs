@@ -19,7 +19,6 @@ pub enum ActorVerb {
     },
 }
 
-/// Runs a subcommand.
 pub fn run(session: &Session, verb: ActorVerb) -> Result<Exit, Failure> {
     let ActorVerb::Crash { kind, id } = verb;
     let response = session.client.call(ops::actor_crash(&kind, &id))?;

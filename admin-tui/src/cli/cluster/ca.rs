@@ -21,7 +21,6 @@ pub enum CaVerb {
         /// Lifetime of the new CA; 3650 if omitted
         #[arg(long)]
         days: Option<u32>,
-        /// Options of all steps.
         #[command(flatten)]
         step: StepArgs,
     },
@@ -43,7 +42,6 @@ pub struct StepArgs {
     force: bool,
 }
 
-/// Runs a verb of the cluster CA.
 pub fn run(session: &Session, verb: CaVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let send = |request: ops::Request<CaStatus, CaStepOptions>, StepArgs { force }| {

@@ -17,7 +17,6 @@ pub enum ClockVerb {
     },
 }
 
-/// Runs a verb of the cluster clock.
 pub fn run(session: &Session, verb: ClockVerb) -> Result<Exit, Failure> {
     let ClockVerb::Confirm { date } = verb;
     let clock = session

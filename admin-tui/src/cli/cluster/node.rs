@@ -47,7 +47,6 @@ pub enum NodeVerb {
     },
 }
 
-/// Runs a verb of nodes.
 pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     match verb {
         NodeVerb::Show { id } => session.show(ops::node_show(&node_id(&id)), &shape::NODE),

@@ -77,7 +77,6 @@ pub struct ProblemSelection {
 }
 
 impl Selection {
-    /// Applies a command to each selected conversation.
     pub(super) fn apply(
         self,
         session: &Session,

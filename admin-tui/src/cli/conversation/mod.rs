@@ -78,7 +78,6 @@ pub enum InteractionVerb {
     },
     /// Assign conversations to an agent, even one who is busy or signed out
     Assign {
-        /// The conversations.
         #[command(flatten)]
         selection: Box<Selection>,
         /// The new owner's agent ID
@@ -89,7 +88,6 @@ pub enum InteractionVerb {
     Pending(Box<Selection>),
     /// Snooze conversations
     Snooze {
-        /// The conversations.
         #[command(flatten)]
         selection: Box<Selection>,
         /// A time such as "2027-03-01 09:00", or a duration such as 4h or 2d
@@ -110,7 +108,6 @@ pub enum InteractionVerb {
     Spam(Box<Selection>),
     /// Close conversations
     Close {
-        /// The conversations.
         #[command(flatten)]
         selection: Box<Selection>,
         /// Outcome (disposition code)
@@ -196,7 +193,6 @@ pub struct Filter {
     watch: bool,
 }
 
-/// Runs a subcommand.
 pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     use ConversationCommand as Command;
     match verb {

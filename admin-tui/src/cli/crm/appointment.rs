@@ -77,7 +77,6 @@ pub struct AppointmentFilter {
     limit: Option<usize>,
 }
 
-/// Runs a subcommand.
 pub fn run(session: &Session, verb: AppointmentVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let set_state = |case: &str, state: &str| {

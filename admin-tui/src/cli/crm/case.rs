@@ -41,10 +41,8 @@ const COLUMNS: [(&str, u8, &str, Form); 15] = [
 pub enum CaseVerb {
     /// List unresolved cases, earliest due first
     List {
-        /// The cases.
         #[command(flatten)]
         wanted: ListArgs,
-        /// Order and time.
         #[command(flatten)]
         order: ListDisplayArgs,
     },
@@ -118,10 +116,8 @@ pub enum CaseVerb {
     Import(CaseImportArgs),
     /// Export all matching cases to .xlsx or .csv; takes the same filters as `case list`
     Export {
-        /// The file.
         #[command(flatten)]
         asked: ExportArgs,
-        /// The cases.
         #[command(flatten)]
         wanted: ListArgs,
     },
@@ -213,7 +209,6 @@ pub struct CountArgs {
     days: bool,
 }
 
-/// Runs a verb of cases.
 pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
     let wish = || CaseRequest {
         command: Some(command_id()),

@@ -131,7 +131,6 @@ pub enum CustomerVerb {
     /// recordings
     #[command(allow_missing_positional = true)]
     Data {
-        /// The data subject
         #[command(flatten)]
         person: gdpr::PersonArgs,
         /// Output file; overwritten if it exists
@@ -141,7 +140,6 @@ pub enum CustomerVerb {
     /// Permanently erase a person (GDPR): from the database immediately, from all nodes' disks within a day. CDRs
     /// are anonymised
     Erase {
-        /// The data subject
         #[command(flatten)]
         person: gdpr::PersonArgs,
         /// Skip confirmation and erase even if work is pending for this person; required without a terminal
@@ -156,7 +154,6 @@ pub enum CustomerVerb {
     Erasures,
 }
 
-/// Runs a verb of customers.
 pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
     match verb {
         CustomerVerb::List {

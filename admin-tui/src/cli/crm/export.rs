@@ -46,7 +46,6 @@ pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, F
     print_summary(session, &asked.file, count, &zone)
 }
 
-/// Says what was written.
 pub fn print_summary(
     session: &Session,
     file: &Path,

@@ -93,7 +93,6 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
     show(session, vec![begun])
 }
 
-/// Shows what an erasure would do.
 pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
     let query = person.query();
     let client = session
@@ -152,7 +151,6 @@ fn row_counts(table: &ErasedTable, tense: &str) -> String {
     format!("    {}: {}", table.table, counts.join(", "))
 }
 
-/// Lists erasures.
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     let rows = session.client.call(ops::customer_erasures().json_items())?;
     if rows.len() >= limits::RECORDS_USUAL {

@@ -37,7 +37,6 @@ pub enum ImportVerb {
     },
 }
 
-/// Runs a verb of past imports.
 pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
     let list = |request, cursor, shape| {
         let all = PagedList {

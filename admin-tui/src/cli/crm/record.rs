@@ -68,7 +68,6 @@ pub enum RecordVerb {
         /// Record type, or `contact` for contact history with the columns id, customer, date, direction, channel,
         /// disposition, seconds, agent, outcome, note
         kind: String,
-        /// The file.
         #[command(flatten)]
         asked: ImportArgs,
     },
@@ -76,13 +75,11 @@ pub enum RecordVerb {
     Export {
         /// Record type, or `contact` for all customers' contact history
         kind: String,
-        /// The file.
         #[command(flatten)]
         asked: ExportArgs,
     },
 }
 
-/// Runs a verb of records.
 pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
     match verb {
         RecordVerb::Kinds => kinds(session),
@@ -307,7 +304,6 @@ pub fn history(
     }
 }
 
-/// A change as people read it.
 fn difference(change: &PastChange) -> String {
     let word = |text: &Option<String>| match text {
         Some(text) => text.clone(),

@@ -39,7 +39,6 @@ pub enum SegmentVerb {
     },
 }
 
-/// Runs a verb of segments.
 pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
     match verb {
         SegmentVerb::List => list(session),
@@ -194,7 +193,6 @@ pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, F
     session.print(&render::list(Output::Table, &shape::CUSTOMER_STEP, &lines))
 }
 
-/// The standing of a customer, for people.
 pub fn format_profile(standing: &ComputedProfile) -> String {
     let titles = standing.segments.iter().map(|one| one.title.clone());
     let titles: Vec<String> = titles.collect();

@@ -36,7 +36,6 @@ pub enum FaqVerb {
     },
 }
 
-/// Runs a verb of usual questions.
 pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<Exit, Failure> {
     match verb {
         FaqVerb::List { words } => {
@@ -73,7 +72,6 @@ fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> 
     }
 }
 
-/// A question as a row of the file.
 fn row(one: &Faq) -> Value {
     json!({
         "question": one.question,

@@ -53,7 +53,6 @@ pub enum FaxVerb {
     },
 }
 
-/// Runs a verb of fax.
 pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
     match verb {
         FaxVerb::Send {

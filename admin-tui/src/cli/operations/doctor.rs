@@ -26,7 +26,6 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::{limits, text};
 
-/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Fine,
@@ -39,7 +38,6 @@ enum Outcome {
     Wrong,
 }
 
-/// One check.
 struct Check {
     name: &'static str,
     outcome: Outcome,

@@ -86,7 +86,6 @@ impl JobFilterArgs {
     }
 }
 
-/// Runs a verb of jobs.
 pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
     let (request, args, done) = match verb {
         JobVerb::List(args) => return list(session, args.into_filter(false)),

@@ -25,7 +25,6 @@ pub enum ReportingVerb {
     },
 }
 
-/// Runs a subcommand.
 pub fn run(session: &Session, verb: ReportingVerb) -> Result<Exit, Failure> {
     let ReportingVerb::Rebuild {
         node,

@@ -22,7 +22,6 @@ pub enum RestoreVerb {
     },
 }
 
-/// Runs a verb of the hold.
 pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
     let (request, done) = match verb {
         RestoreVerb::Resume { item } => (ops::restore_resume(&item), "resumed"),

@@ -37,12 +37,10 @@ pub enum CampaignVerb {
         /// Campaign name
         name: String,
     },
-    /// Changes the configuration.
     #[command(flatten)]
     Edit(ObjectVerb),
 }
 
-/// Runs a verb of campaigns.
 pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
         CampaignVerb::Edit(verb) => edit::run_in(session, "campaign", verb),

@@ -28,11 +28,9 @@ const REASON_BYTES: usize = 500;
 /// What the user has decided with `--status`, by folded status. The empty key stands for all unknown ones.
 pub(super) type StatusRules = BTreeMap<String, LeadTreatment>;
 
-/// A sheet of leads.
 pub(super) struct LeadFile {
     pub(super) table: Table,
     locale: Locale,
-    /// The campaign's variables.
     variables: Vec<String>,
     columns: Vec<LeadColumn>,
     /// The ID columns, in order of preference.

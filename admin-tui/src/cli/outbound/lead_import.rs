@@ -32,10 +32,8 @@ const PREVIEW_BYTES: usize = 8 << 20;
 pub struct ImportArgs {
     /// Campaign name
     pub campaign: String,
-    /// The file.
     #[command(flatten)]
     pub table: TableArgs,
-    /// Its dates.
     #[command(flatten)]
     pub notation: NotationArgs,
     /// Also add people whose lead is finished; never those on the DNC list

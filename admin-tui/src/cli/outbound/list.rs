@@ -28,7 +28,6 @@ pub enum LeadListVerb {
     },
     /// Import a lead file with all its columns. Rejected rows are skipped and cause exit code 1
     Import {
-        /// The file.
         #[command(flatten)]
         file: ImportArgs,
         /// List to create or extend; defaults to the file's name
@@ -37,7 +36,6 @@ pub enum LeadListVerb {
         /// Dial nobody until `list resume`
         #[arg(long)]
         paused: bool,
-        /// The list's settings.
         #[command(flatten)]
         settings: ListSettingsArgs,
     },
@@ -48,16 +46,13 @@ pub enum LeadListVerb {
     /// Change a list's priority or expiry
     #[command(group(clap::ArgGroup::new("change").args(["priority", "expires"]).required(true).multiple(true)))]
     Set {
-        /// The list.
         #[command(flatten)]
         target: ListRef,
-        /// Its settings.
         #[command(flatten)]
         settings: ListSettingsArgs,
     },
     /// Dial the selected leads again, with fresh attempts; never those on the DNC list
     Recycle {
-        /// The list.
         #[command(flatten)]
         target: ListRef,
         /// Results, such as no_answer,busy,machine; `list show` counts them
@@ -72,7 +67,6 @@ pub enum LeadListVerb {
     },
     /// Export a list's leads with their columns and results to .xlsx or .csv
     Export {
-        /// The list.
         #[command(flatten)]
         target: ListRef,
         /// Output file; overwritten if it exists
@@ -84,7 +78,6 @@ pub enum LeadListVerb {
     /// Delete a list and its columns; attempted and finished leads remain as bare tasks
     #[command(name = "remove", alias = "delete")]
     Delete {
-        /// The list.
         #[command(flatten)]
         target: ListRef,
         /// Skip the confirmation
@@ -123,7 +116,6 @@ impl ListSettingsArgs {
     }
 }
 
-/// Runs a verb of lead lists.
 pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
     let set = |target: ListRef, edit: LeadListEdit| {
         let request = ops::list_set(&target.campaign, &target.list).json();

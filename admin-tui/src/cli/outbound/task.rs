@@ -71,7 +71,6 @@ pub enum TaskVerb {
     Export {
         /// Output file; overwritten if it exists
         file: PathBuf,
-        /// The tasks.
         #[command(flatten)]
         wanted: TaskFilterArgs,
     },
@@ -187,7 +186,6 @@ pub enum OptOutVerb {
     },
 }
 
-/// Runs a verb of tasks.
 pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
     match verb {
         TaskVerb::List(wanted) => {
@@ -291,7 +289,6 @@ pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
     session.one(&shape::TASK, &task)
 }
 
-/// Runs a verb of opt-outs.
 pub fn opt_out(
     session: &Session,
     verb: OptOutVerb,

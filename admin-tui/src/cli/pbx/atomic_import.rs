@@ -14,7 +14,6 @@ use crate::error::Failure;
 use crate::limits;
 use crate::text::sanitise;
 
-/// One kind of import.
 pub(crate) struct AtomicImport {
     pub(crate) request: Request<Value, Value>,
     pub(crate) schema: Schema,
@@ -129,7 +128,6 @@ pub(crate) fn source(path: &std::path::Path) -> Result<Source, Failure> {
     Ok(Source::Bytes(bytes.into()))
 }
 
-/// All of its rows.
 pub(crate) fn rows(table: &Table) -> Result<Vec<Row>, Error> {
     let limit = limits::NEW_EXTENSIONS_MAX;
     let rows: Vec<Row> = table.rows().take(limit + 1).collect::<Result<_, _>>()?;

@@ -21,7 +21,6 @@ pub enum BlocklistVerb {
     },
 }
 
-/// Runs a verb of the blocklist.
 pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
     let BlocklistVerb::Add { callers, reason } = verb;
     let added = session

@@ -28,7 +28,6 @@ pub enum ExtensionVerb {
     Trace {
         /// Extension number
         name: String,
-        /// Output options
         #[command(flatten)]
         form: crate::cli::call::ladder::TraceArgs,
     },
@@ -81,7 +80,6 @@ pub enum OnOff {
     Off,
 }
 
-/// Runs a verb of extensions.
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
     match verb {
         ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),

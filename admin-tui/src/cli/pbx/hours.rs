@@ -46,7 +46,6 @@ pub enum HoursVerb {
     Edit(ObjectVerb),
 }
 
-/// Runs a verb of opening hours.
 pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
     let by_hand = |hours: String, open: Option<bool>, for_s: Option<u64>| {
         session.act(Action::HoursOverride { hours, open, for_s })

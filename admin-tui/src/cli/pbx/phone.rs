@@ -40,7 +40,6 @@ pub enum PhoneVerb {
     Import(crate::cli::table::TableArgs),
 }
 
-/// Runs a verb of phones.
 pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
     match verb {
         PhoneVerb::Add {

@@ -25,7 +25,6 @@ pub enum RouteVerb {
     Section(SectionVerb),
 }
 
-/// Runs a subcommand.
 pub fn route(session: &Session, verb: RouteVerb) -> Result<Exit, Failure> {
     let (from, to, at) = match verb {
         RouteVerb::Test { from, to, at } => (from, to, at),

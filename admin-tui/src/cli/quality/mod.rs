@@ -150,7 +150,6 @@ impl ReviewFilterArgs {
     }
 }
 
-/// Runs a verb of quality reviews.
 pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     let open = |AddArgs {
@@ -216,7 +215,6 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
     show(session, review)
 }
 
-/// The URL of a review's page.
 pub fn page_url(client: &Client, id: &str) -> String {
     super::recording::external_endpoint(client).url(&format!("/review/{}", ops::percent_encode(id)))
 }

@@ -43,7 +43,6 @@ pub enum RecordingVerb {
         /// Filter by full calling or called number
         #[arg(long, value_name = "N")]
         number: Option<String>,
-        /// Order and time.
         #[command(flatten)]
         order: ListDisplayArgs,
     },
@@ -91,7 +90,6 @@ pub enum RecordingVerb {
     },
 }
 
-/// Runs a verb of recordings.
 pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {

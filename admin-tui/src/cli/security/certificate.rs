@@ -22,7 +22,6 @@ pub enum CertificateVerb {
     },
 }
 
-/// Runs a verb of the certificate.
 pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
     let CertificateVerb::Install { certificate, key } = verb;
     let upload = CertificateUpload {

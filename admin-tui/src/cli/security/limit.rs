@@ -32,7 +32,6 @@ pub fn print_report(session: &Session, mut report: Value) -> Result<Exit, Failur
     session.one(&shape::LIMIT_REPORT, &report)
 }
 
-/// Runs a verb of sources that are held back.
 pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
     let BanVerb::Add {
         source,

@@ -79,7 +79,6 @@ pub struct AuditArgs {
     pub by: Option<String>,
 }
 
-/// Runs a verb of tokens.
 pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
     match verb {
         TokenVerb::Create {

@@ -43,7 +43,6 @@ pub enum UserVerb {
     Set {
         /// Login name
         name: String,
-        /// The changes.
         #[command(flatten)]
         changes: UserChanges,
     },
@@ -87,7 +86,6 @@ pub struct UserChanges {
     no_client: bool,
 }
 
-/// Runs a subcommand.
 pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {

@@ -92,7 +92,6 @@ pub struct NewSite {
 /// Checked facts, as the file tells them.
 #[derive(Debug)]
 struct Plan {
-    /// Name of the file.
     file: String,
     /// The company as its people write it.
     company: String,
@@ -250,7 +249,6 @@ fn own_address() -> String {
 }
 
 impl NewSite {
-    /// True if nothing but the file is said.
     fn is_bare(&self) -> bool {
         let said = [
             &self.name,
@@ -282,7 +280,6 @@ impl NewSite {
         })
     }
 
-    /// Asks for everything.
     fn ask(&mut self, known: &Known, input: &mut dyn BufRead) -> Result<(), Failure> {
         let mut terminal = Questions { input };
         eprintln!("Press Enter to accept the default in brackets.");

@@ -343,13 +343,11 @@ fn check_sizes(
     }
 }
 
-/// A file that a site names.
 pub(super) struct ReferencedFile {
     /// Its path, as it is written there.
     pub(super) path: String,
     /// The place of that path in the text, with its quotes.
     pub(super) span: Range<usize>,
-    /// It holds a secret.
     pub(super) is_secret: bool,
 }
 

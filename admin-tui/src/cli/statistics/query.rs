@@ -36,7 +36,6 @@ pub struct QueryArgs {
     allow_incomplete: bool,
 }
 
-/// Runs the command.
 pub fn run(session: &Session, args: QueryArgs) -> Result<Exit, Failure> {
     if let Some(table) = args.schema {
         return print_schema(session, table);

@@ -51,7 +51,6 @@ pub struct HtmlArgs {
     language: Option<String>,
 }
 
-/// Runs a report subcommand.
 pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
         ReportVerb::Run {

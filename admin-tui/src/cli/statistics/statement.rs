@@ -56,7 +56,6 @@ pub struct ExportArgs {
     pub costs: bool,
 }
 
-/// Runs a verb of monthly statements.
 pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
     match verb {
         StatementVerb::Show(asked) if asked.calls.is_some() || asked.outcome.is_some() => {

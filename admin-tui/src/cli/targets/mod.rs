@@ -24,7 +24,6 @@ pub enum TargetVerb {
     },
     /// List the calls that counted against a target, by default in the check behind its state
     Calls(CallsArgs),
-    /// Configuration changes.
     #[command(flatten)]
     Edit(edit::ObjectVerb),
 }
@@ -34,7 +33,6 @@ pub enum TargetVerb {
 pub enum CanaryVerb {
     /// List the candidate's calls that counted against a target
     Calls(CallsArgs),
-    /// Configuration changes.
     #[command(flatten)]
     Edit(edit::ObjectVerb),
 }
@@ -58,7 +56,6 @@ pub struct CallsArgs {
     before: Option<String>,
 }
 
-/// Runs `strowger target`.
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
         TargetVerb::History { name, period } => history(session, &name, &period),
@@ -67,7 +64,6 @@ pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Runs `strowger canary`.
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
     match verb {
         CanaryVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.canary),

@@ -42,7 +42,6 @@ impl AgentPeriod {
     }
 }
 
-/// Runs a verb of training calls.
 pub fn run(session: &Session, verb: TrainingVerb) -> Result<Exit, Failure> {
     let (request, shape, filter) = match verb {
         TrainingVerb::Call { agent, scenario } => {

@@ -48,7 +48,6 @@ pub struct Search {
     filter: AgentPeriod,
 }
 
-/// Runs a verb of transcripts.
 pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
     match verb {
         TranscriptVerb::Show { id } => {

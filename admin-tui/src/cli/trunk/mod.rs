@@ -14,7 +14,6 @@ pub enum TrunkVerb {
     Trace {
         /// Name in the site configuration
         name: String,
-        /// Output options
         #[command(flatten)]
         form: super::call::ladder::TraceArgs,
     },
@@ -34,7 +33,6 @@ pub enum TrunkVerb {
     Edit(ObjectVerb),
 }
 
-/// Runs a verb of trunks.
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
         TrunkVerb::Edit(verb) => edit::run_in(session, "trunk", verb),

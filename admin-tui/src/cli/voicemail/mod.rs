@@ -36,7 +36,6 @@ pub enum MailboxVerb {
     },
 }
 
-/// Runs a verb of mailboxes.
 pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
     match verb {
         MailboxVerb::Play { id, at } => {

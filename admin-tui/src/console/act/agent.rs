@@ -11,7 +11,6 @@ use crate::console::views::target_name;
 use crate::console::words::english;
 
 impl App {
-    /// Plans a deed for an agent.
     pub(super) fn plan_for_agent(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.translations();
         let agent = target.id.clone();
@@ -89,7 +88,6 @@ impl App {
         }
     }
 
-    /// The deed that pauses an agent, now or after the call.
     pub(super) fn pause(&self, agent: &str, reason: &str) -> UserAction {
         let words = self.translations();
         let target = Target::new(TargetKind::Agent, agent);

@@ -33,16 +33,13 @@ pub struct Marks {
     pub undo: Option<Box<BulkRun>>,
 }
 
-/// The progress of a request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepState {
-    /// Not sent.
     Pending,
     /// Awaiting its response.
     Sent,
     /// Succeeded.
     Done,
-    /// Rejected or unanswered, for this reason.
     Failed(String),
     /// Not applicable to the row, for this reason.
     Skipped(String),
@@ -55,11 +52,9 @@ pub struct Step {
     pub rows: Vec<(Target, String)>,
     /// The request; `None` if skipped.
     pub action: Option<UserAction>,
-    /// Its progress.
     pub state: StepState,
 }
 
-/// The phase of a bulk action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// Awaiting confirmation.
@@ -72,14 +67,11 @@ pub enum Phase {
     Finished,
 }
 
-/// A bulk action.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BulkRun {
     /// Its translated name.
     pub title: String,
-    /// Its requests.
     pub steps: Vec<Step>,
-    /// Its phase.
     pub phase: Phase,
     /// The first row shown.
     pub scroll: usize,
@@ -105,7 +97,6 @@ impl BulkRun {
         }
     }
 
-    /// Counts the rows in matching states.
     pub fn count(&self, matches: impl Fn(&StepState) -> bool) -> usize {
         self.steps
             .iter()
@@ -252,7 +243,6 @@ impl App {
         Vec::from_iter(needs_base.then_some(Effect::Form(Job::BaseVersion)))
     }
 
-    /// Handles a key while a bulk action is shown.
     pub(in crate::console) fn bulk_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Bulk(run) = &mut self.mode else {
             return Vec::new();

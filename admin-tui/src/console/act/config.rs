@@ -335,7 +335,6 @@ impl App {
         })
     }
 
-    /// Handles the outcome of a [`Job`].
     pub(in crate::console) fn form_outcome(
         &mut self,
         outcome: Result<Outcome, Failure>,

@@ -19,7 +19,6 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::words::with_aliases;
 
-/// What a menu item does.
 #[derive(Clone, Debug, PartialEq)]
 pub enum MenuCommand {
     /// The same as a key, on the row that was selected when the menu opened.
@@ -222,7 +221,6 @@ impl App {
         )
     }
 
-    /// Runs the chosen item.
     pub(super) fn run_menu_command(&mut self, command: MenuCommand, now: Instant) -> Vec<Effect> {
         match command {
             MenuCommand::Key(act, target) => {

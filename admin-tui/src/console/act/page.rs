@@ -86,7 +86,6 @@ impl App {
         vec![Effect::Form(job)]
     }
 
-    /// Handles a key on a page.
     pub(in crate::console) fn page_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         let Mode::Page(page) = &mut self.mode else {
             return Vec::new();
@@ -151,7 +150,6 @@ impl App {
         Vec::new()
     }
 
-    /// Handles the outcome of a page's job.
     pub(super) fn page_outcome(&mut self, outcome: Result<Outcome, Failure>) {
         let Mode::Page(page) = &mut self.mode else {
             return;

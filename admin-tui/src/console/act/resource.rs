@@ -124,7 +124,6 @@ impl App {
         }
     }
 
-    /// Edits or deletes a row.
     pub(super) fn plan_for_resource(&self, verb: Verb, target: &Target) -> Plan {
         if target.kind == TargetKind::Customer && self.model.customer(&target.id).is_none() {
             return self.plan_to_know(target);
@@ -327,7 +326,6 @@ impl App {
         self.refetch(Topic::Resource);
     }
 
-    /// Handles the response to a generic action.
     pub(in crate::console) fn on_operation_response(
         &mut self,
         mut action: UserAction,

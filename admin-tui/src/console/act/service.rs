@@ -28,7 +28,6 @@ fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> UserAction 
 }
 
 impl App {
-    /// Plans a deed for a case.
     pub(super) fn plan_for_case(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.translations();
         let who = target_name(&self.model, target);
@@ -193,7 +192,6 @@ impl App {
         Plan::Ask(InputPrompt::choice(text, then, items))
     }
 
-    /// Plans what is done for a customer after an answer.
     pub(super) fn plan_customer_action(&self, service: CustomerAction, answer: &str) -> Plan {
         let answer = answer.trim();
         let id = match &service {
@@ -330,7 +328,6 @@ impl App {
         Plan::Now(request(&what, order, None))
     }
 
-    /// Plans a deed for a campaign.
     pub(super) fn plan_for_campaign(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.translations();
         let who = target_name(&self.model, target);

@@ -85,7 +85,6 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
     }
 }
 
-/// The entries of the key bar.
 pub fn keys<'a>(app: &'a App, run: &BulkRun) -> Vec<((&'static str, KeyCode), &'a str)> {
     let (words, esc) = (app.translations(), ("Esc", KeyCode::Esc));
     match run.phase {

@@ -9,10 +9,8 @@ use super::Theme;
 use crate::console::mouse::{ClickAction, HitArea};
 use crate::text;
 
-/// The screen while it is drawn.
 pub struct Canvas<'b> {
     buf: &'b mut Buffer,
-    /// Colours and styles.
     pub theme: Theme,
     /// Places that can be clicked, the topmost last.
     pub spots: Vec<HitArea>,
@@ -39,7 +37,6 @@ pub fn below(area: Rect, lines: u16) -> Rect {
 }
 
 impl<'b> Canvas<'b> {
-    /// An empty screen.
     pub fn new(buf: &'b mut Buffer, theme: Theme) -> Self {
         Self {
             buf,
@@ -88,19 +85,16 @@ impl<'b> Canvas<'b> {
         after
     }
 
-    /// Makes a place that can be clicked.
     pub fn add_hit_area(&mut self, area: Rect, hit: ClickAction) {
         if !area.is_empty() {
             self.spots.push(HitArea { area, hit });
         }
     }
 
-    /// Gives an area a style.
     pub fn style(&mut self, area: Rect, style: Style) {
         self.buf.set_style(area, style);
     }
 
-    /// Removes what was drawn in an area.
     pub fn clear(&mut self, area: Rect) {
         Clear.render(area, self.buf);
     }

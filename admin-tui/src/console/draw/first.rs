@@ -23,7 +23,6 @@ const WIDE: u16 = 110;
 /// Lines that full-width charts need, with their headings and axis.
 const CHART_HEIGHT_MIN: u16 = 8;
 
-/// A section of the screen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Section {
     List(Pane),
@@ -275,7 +274,6 @@ struct Problem {
 }
 
 impl Problem {
-    /// Lines that it needs.
     fn lines(&self) -> usize {
         self.what.len() + usize::from(!self.is_beside)
     }

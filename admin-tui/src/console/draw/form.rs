@@ -17,7 +17,6 @@ const LABEL_WIDTH: u16 = 28;
 /// Lines for the hint or error.
 const FOOTER_LINES: usize = 3;
 
-/// Draws a form, scrolled to its focused field.
 pub fn form(canvas: &mut Canvas<'_>, area: Rect, app: &App, form: &Form) {
     let (words, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width.saturating_sub(6).min(WIDTH_MAX));

@@ -19,7 +19,6 @@ const AXIS: u16 = 7;
 const CHART_LINES_MIN: u16 = 5;
 const CHART_LINES_MAX: u16 = 20;
 
-/// Draws the current view.
 pub fn view(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, now: Instant) {
     let look = app.view_context(now);
     for (index, cell) in past::summary(&look, app.view).iter().enumerate() {

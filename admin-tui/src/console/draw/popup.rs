@@ -70,7 +70,6 @@ pub fn input_prompt(
     }
 }
 
-/// Shows a link to a recording.
 pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Translations) {
     let about = if link.contains("/review/") {
         words.translate("the review page needs a login")

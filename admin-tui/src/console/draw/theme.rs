@@ -5,14 +5,12 @@ use ratatui::style::{Color, Modifier, Style};
 
 use crate::console::grid::Tone;
 
-/// The styles of the console.
 #[derive(Clone, Copy, Debug)]
 pub struct Theme {
     color: bool,
 }
 
 impl Theme {
-    /// A theme with or without colours.
     pub fn new(color: bool) -> Self {
         Self { color }
     }
@@ -30,7 +28,6 @@ impl Theme {
         }
     }
 
-    /// The title line.
     pub fn title(self) -> Style {
         let style = Style::new().add_modifier(Modifier::BOLD);
         if self.color {
@@ -40,12 +37,10 @@ impl Theme {
         }
     }
 
-    /// The selected row or tab.
     pub fn selected(self) -> Style {
         Style::new().add_modifier(Modifier::REVERSED)
     }
 
-    /// Headings.
     pub fn heading(self) -> Style {
         self.fg(Color::Cyan).add_modifier(Modifier::BOLD)
     }

@@ -11,26 +11,20 @@ const VALUE_CHARS_MAX: usize = 65_536;
 /// How a field's text is converted to JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FieldKind {
-    /// A string.
     #[default]
     Text,
     /// A string that is drawn masked.
     Secret,
-    /// An integer.
     Integer,
-    /// Any number.
     Number,
-    /// `true` or `false`.
     Bool,
     /// Comma-separated strings, or a JSON array.
     List,
     /// Comma-separated `key=value` pairs, or a JSON object.
     Map,
-    /// Any JSON value.
     Json,
 }
 
-/// An input field.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Field {
     /// Its key; `a.b` addresses a nested value.
@@ -39,13 +33,11 @@ pub struct Field {
     pub label: String,
     /// The hint, translated when drawn.
     pub hint: String,
-    /// The type of its value.
     pub kind: FieldKind,
     /// Valid or suggested values.
     pub choices: Vec<String>,
     /// What applies while it is empty.
     pub default_text: String,
-    /// Whether it must be filled in.
     pub is_required: bool,
     /// The current input.
     pub text: String,
@@ -69,7 +61,6 @@ impl Field {
         }
     }
 
-    /// Sets the hint.
     pub fn hint(mut self, hint: &str) -> Self {
         hint.clone_into(&mut self.hint);
         self
@@ -89,7 +80,6 @@ impl Field {
         self
     }
 
-    /// Makes it required.
     pub fn required(mut self, is_required: bool) -> Self {
         self.is_required = is_required;
         self

@@ -43,7 +43,6 @@ pub enum Job {
     Lend(String),
 }
 
-/// The result of a [`Job`].
 #[derive(Debug)]
 pub enum Outcome {
     /// The editable sections; `None` if the request failed.
@@ -58,7 +57,6 @@ pub enum Outcome {
     RolledBack(u64, Value),
     /// The campaigns for a lead import, and the preselected one.
     Campaigns(Vec<String>, Option<String>),
-    /// A running import has advanced.
     ImportProgress(ImportEvent),
     /// The import has ended.
     Imported(Result<(), Failure>),

@@ -19,7 +19,6 @@ const DIGIT: &str = english("One DTMF digit.");
 /// The title and leading fields of a section's form.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Layout {
-    /// The section.
     pub section: &'static str,
     /// English title.
     pub title: &'static str,
@@ -27,7 +26,6 @@ pub struct Layout {
     pub fields: &'static [(&'static str, &'static str, &'static str)],
 }
 
-/// The layout of a section, if it has one.
 pub fn for_section(section: &str) -> Option<&'static Layout> {
     ALL.iter().find(|layout| layout.section == section)
 }
@@ -68,7 +66,6 @@ const TITLES: [(&str, &str); 19] = [
     ("value", "Calculated value"),
 ];
 
-/// All layouts.
 #[rustfmt::skip]
 pub static ALL: &[Layout] = &[
     Layout { section: "agent", title: english("Agent"), fields: &[

@@ -31,7 +31,6 @@ const SUGGESTED: [(&str, &str); 7] = [
 /// The configuration object behind a form.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SiteForm {
-    /// Its section.
     pub section: SiteSection,
     /// The object as loaded; `None` for a new one.
     pub object: Option<SiteObject>,
@@ -132,12 +131,10 @@ pub fn is_secret(key: &str) -> bool {
 }
 
 impl SiteForm {
-    /// True if the object exists and may be removed.
     pub fn is_removable(&self) -> bool {
         self.object.is_some() && self.section.can_remove
     }
 
-    /// The object's name.
     pub fn name(&self, form: &Form) -> String {
         match (&self.object, form.value(SCHEDULE)) {
             (Some(object), _) => object.name.clone(),

@@ -18,7 +18,6 @@ const SEARCHED_NAMES_MAX: usize = 500;
 /// The columns that fit into a given space.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// Their widths.
     pub widths: Vec<usize>,
     /// How much of a truncated cell's end each of them shows, for [`text::fit_middle`].
     pub tails: Vec<usize>,

@@ -24,14 +24,11 @@ pub enum HistoryPhase {
     RollingBack,
 }
 
-/// The history page.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HistoryPage {
     /// The loaded versions, newest first.
     pub versions: Vec<SiteVersion>,
-    /// Index of the selected one.
     pub selected: usize,
-    /// What is shown.
     pub phase: HistoryPhase,
     /// True while older versions load.
     pub is_loading: bool,

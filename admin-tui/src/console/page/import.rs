@@ -133,7 +133,6 @@ fn arguments(form: &Form, is_dry_run: bool) -> Vec<String> {
 pub struct ImportPage {
     /// The form, to return to.
     pub form: Form,
-    /// The run.
     pub run: ImportRun,
     /// True for the preview.
     pub is_dry_run: bool,
@@ -214,7 +213,6 @@ impl ImportPage {
         self.is_dry_run && self.ended == Some(Ok(()))
     }
 
-    /// The heading.
     pub fn title(&self) -> String {
         let path = path(&self.form);
         let file = path.file_name().unwrap_or_default().to_string_lossy();

@@ -70,7 +70,6 @@ const fn agent_columns(first: &'static str) -> [Column; 10] {
     ]
 }
 
-/// A bar chart of a day.
 #[derive(Debug)]
 pub struct DayChart {
     /// The translated title.
@@ -81,7 +80,6 @@ pub struct DayChart {
     pub bars: Vec<DayBar>,
 }
 
-/// An interval in a chart.
 #[derive(Debug)]
 pub struct DayBar {
     /// The local start, as `09:30`.
@@ -90,7 +88,6 @@ pub struct DayBar {
     pub value: Option<u64>,
     /// A level against which shortfall and surplus are drawn.
     pub needed: Option<u64>,
-    /// Its colour.
     pub tone: Tone,
 }
 

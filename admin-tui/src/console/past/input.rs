@@ -14,7 +14,6 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::view::{Pane, View};
 use crate::text;
 
-/// A key of these views.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PastKey {
     /// Replays the selected call, or asks for a time.
@@ -44,7 +43,6 @@ impl App {
         }
     }
 
-    /// Handles such a key.
     pub fn past_key(&mut self, key: PastKey, now: Instant) {
         if !self.fits_view(ConsoleKeyAction::Past(key)) {
             return;

@@ -29,7 +29,6 @@ pub enum PastData {
     Statistics(Vec<api::CallStats>),
     /// The forecast against the shifts.
     Coverage(api::Coverage),
-    /// Search results.
     Search(api::SearchPage),
     /// A SIP trace.
     Ladder(api::Ladder),
@@ -40,9 +39,7 @@ pub enum PastData {
 /// A response to [`Topic::Past`] or [`Topic::PastDetail`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct PastResponse {
-    /// The request's path.
     pub path: String,
-    /// Its result.
     pub data: PastData,
 }
 

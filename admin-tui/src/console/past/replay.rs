@@ -15,7 +15,6 @@ use crate::console::view::View;
 use crate::console::views::{ViewContext, agent_label, agent_tone};
 use crate::console::words::english;
 
-/// The columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("NAME", 17),
     left("STATE", 9),

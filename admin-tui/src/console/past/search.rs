@@ -18,7 +18,6 @@ use crate::error::Failure;
 /// Results per page. Each transcript among them takes another request.
 const PAGE: usize = 50;
 
-/// The columns of the list.
 pub static COLUMNS: [Column; 5] = [
     left("WHEN", 16),
     left("TYPE", 12),

@@ -60,7 +60,6 @@ pub struct Table {
     pub key: Vec<String>,
     /// The field of each column.
     pub fields: Vec<String>,
-    /// The columns.
     pub columns: Vec<Column>,
 }
 
@@ -81,7 +80,6 @@ pub fn all() -> impl Iterator<Item = &'static Entry> {
     ENTRIES.iter()
 }
 
-/// All lists.
 pub fn lists() -> impl Iterator<Item = &'static Entry> {
     all().filter(|entry| entry.table.is_some())
 }
@@ -264,7 +262,6 @@ impl Entry {
         hints!(self.operation, Aliases).next().unwrap_or_default()
     }
 
-    /// An input by name.
     pub fn input(&self, name: &str) -> Option<&Property> {
         self.inputs.iter().find(|input| input.name == name)
     }

@@ -23,20 +23,17 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 /// An action that the user can choose.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Invocation {
-    /// Its operation.
     pub entry: &'static Entry,
     /// The inputs that are already known.
     pub bound: Arguments,
     /// The form's initial values.
     pub initial: Value,
-    /// The name of the row that it acts on, if any.
     pub subject: Option<String>,
     /// It applies to the marked rows.
     pub is_bulk: bool,
 }
 
 impl Invocation {
-    /// An action without a row.
     pub fn new(entry: &'static Entry) -> Self {
         Self {
             entry,
@@ -47,7 +44,6 @@ impl Invocation {
         }
     }
 
-    /// Its translated title and subject.
     pub fn label(&self, words: &Translations) -> String {
         let title = labels::title(self.entry, words);
         self.subject
@@ -69,7 +65,6 @@ impl Invocation {
         })
     }
 
-    /// The fields of its form.
     pub fn fields(&self, words: &Translations) -> Vec<Field> {
         self.open_inputs()
             .map(|input| {
@@ -169,9 +164,7 @@ pub fn request_target(entry: &Entry, arguments: &Arguments) -> String {
 /// A request with all its inputs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OperationRequest {
-    /// Its operation.
     pub entry: &'static Entry,
-    /// Its inputs.
     pub arguments: Arguments,
     /// The form to return to if it fails or is not confirmed.
     pub form: Option<Box<Form>>,

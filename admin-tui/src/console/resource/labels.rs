@@ -6,14 +6,12 @@ use super::schema::Property;
 use crate::console::form;
 use crate::console::words::Translations;
 
-/// An entry's translated title.
 pub fn title<'a>(entry: &'a Entry, words: &'a Translations) -> &'a str {
     words
         .find(&format!("api {}", entry.title))
         .unwrap_or_else(|| words.translate(&entry.title))
 }
 
-/// A response field's translated label.
 pub fn field(name: &str, words: &Translations) -> String {
     translated(&english(name), words)
 }
@@ -28,7 +26,6 @@ pub fn among<'n>(
     field(if is_cause { "cause" } else { name }, words)
 }
 
-/// An input's translated label.
 pub fn input(input: &Property, words: &Translations) -> String {
     let label = match input.name.as_str() {
         "on" => "Enabled".to_owned(),
@@ -106,7 +103,6 @@ pub fn english(name: &str) -> String {
     })
 }
 
-/// True for a field that holds a timestamp.
 pub fn is_time(name: &str) -> bool {
     name.ends_with("_at") || matches!(name, "at" | "start" | "end")
 }

@@ -39,7 +39,6 @@ impl Resources {
 /// An open list.
 #[derive(Debug)]
 pub struct Listing {
-    /// Its operation.
     pub entry: &'static Entry,
     /// Its path parameters and query.
     pub arguments: Arguments,
@@ -73,7 +72,6 @@ pub fn is_paging(entry: &Entry, name: &str) -> bool {
 }
 
 impl Listing {
-    /// A list without pages.
     pub fn new(entry: &'static Entry, arguments: Arguments, origin: Position) -> Self {
         Self {
             entry,
@@ -89,7 +87,6 @@ impl Listing {
         self.pages.iter().flat_map(|page| &page.rows)
     }
 
-    /// A row by id.
     pub fn row(&self, id: &str) -> Option<&Value> {
         self.rows().find(|(own, _)| own == id).map(|(_, row)| row)
     }

@@ -7,14 +7,10 @@ use strowger_api::ops::{Content, Operation};
 
 use crate::console::form::FieldKind;
 
-/// Where a field goes in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Location {
-    /// A path parameter.
     Path,
-    /// A query parameter.
     Query,
-    /// A property of the body.
     Body,
     /// A property of the body with a file's `name` and `base64` content; the user enters its path.
     File,
@@ -23,17 +19,12 @@ pub enum Location {
 /// A parameter, or a property of an object.
 #[derive(Clone, Debug)]
 pub struct Property {
-    /// Its name.
     pub name: String,
-    /// Its description.
     pub description: String,
-    /// Its type.
     pub kind: FieldKind,
     /// Its valid or suggested values.
     pub choices: Vec<String>,
-    /// Whether it is mandatory.
     pub is_required: bool,
-    /// Where it goes.
     pub location: Location,
 }
 
@@ -58,7 +49,6 @@ impl Schema {
         Self { root, components }
     }
 
-    /// The name of its type.
     pub fn name(&self) -> &str {
         referenced(&self.root).unwrap_or_default()
     }
@@ -87,7 +77,6 @@ impl Schema {
             .collect()
     }
 
-    /// The path and query parameters of an operation.
     pub fn parameters(&self, operation: &Operation) -> Vec<Property> {
         let path = operation
             .parameters

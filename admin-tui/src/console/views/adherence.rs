@@ -9,7 +9,6 @@ use crate::console::grid::{
 };
 use crate::console::target::TargetKind;
 
-/// The columns of the list.
 pub static COLUMNS: [Column; 6] = [
     left("AGENT", 14),
     left("SCHEDULED", 9),

@@ -22,7 +22,6 @@ pub static NOTICES: [Column; 4] = [
     priority_column("DETAILS", 10),
 ];
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("AGENT", 14),
     left("STATE", 9),
@@ -174,7 +173,6 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
     }
 }
 
-/// The party at the other end of an agent's call.
 pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<String> {
     let Some(party) = &agent.with else {
         let call = agent.call.as_deref();
@@ -190,7 +188,6 @@ pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<Stri
     })
 }
 
-/// An agent with the present call.
 pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let id = target.id.as_str();
     let Some(agent) = look.model.agent(id) else {

@@ -46,7 +46,6 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows, look.words)
 }
 
-/// The number of rows in the list.
 pub fn problem_count(model: &Model) -> usize {
     let is_unheard = model.mailboxes.iter().any(|one| one.new > 0);
     let tasks = usize::from(is_unheard) + usize::from(model.board.unreached > 0);
@@ -119,7 +118,6 @@ fn alarm_row(look: &ViewContext<'_>, alarm: &Alarm) -> Row {
     row(kind, &id, cells).urgent(alarm.severity != "warning" && alarm.acknowledged_by.is_none())
 }
 
-/// The alarm that a row stands for, unless it is already acknowledged.
 pub fn unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm> {
     let mut alarms = model.board.alarms.iter();
     alarms.find(|alarm| alarm.acknowledged_by.is_none() && meant(alarm) == *target)
@@ -156,7 +154,6 @@ pub fn has_calls(model: &Model) -> bool {
     alarms.any(|alarm| kind(&alarm.code) == Some(TargetKind::Call))
 }
 
-/// The problems of an agent, in full.
 pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     let alarms = look.model.board.alarms.iter();
     let own = alarms.filter(|alarm| {
@@ -394,7 +391,6 @@ fn kind(code: &str) -> Option<TargetKind> {
     }
 }
 
-/// The tone of an alarm.
 fn tone(alarm: &Alarm) -> Tone {
     match alarm.severity.as_str() {
         "warning" => Tone::Warn,

@@ -16,7 +16,6 @@ const MOS_BAD: f64 = 3.6;
 /// Earlier contacts that are shown; the customer's card has the others.
 const CONTACTS: usize = 5;
 
-/// Everything about a call.
 pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(call) = look.model.call(id) else {
         return Vec::new();
@@ -146,7 +145,6 @@ fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
     lines
 }
 
-/// How a leg sounds in one direction.
 fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
     let name = if quality.way == "to" {
         look.translate("audio sent")

@@ -10,10 +10,8 @@ use crate::console::grid::{
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
 
-/// Columns of the calls that look stuck.
 pub static STUCK: [Column; 2] = [left("CALLER", 12), priority_column("ISSUE", 20)];
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 9] = [
     priority_column("FROM", 12),
     left("TO", 10),
@@ -50,7 +48,6 @@ pub fn stuck(look: &ViewContext<'_>) -> Grid {
     Grid::new(&STUCK, rows.collect(), look.words)
 }
 
-/// All calls.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let labels = short_labels(look.model);
     let rows = look.model.calls.iter().map(|call| {

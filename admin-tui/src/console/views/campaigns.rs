@@ -17,7 +17,6 @@ use crate::text;
 /// The code of the alarm that nobody calls for a campaign.
 pub const CAMPAIGN_IDLE: &str = "SW0702";
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 10] = [
     left("CAMPAIGN", 14),
     left("STATE", 12),

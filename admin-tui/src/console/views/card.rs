@@ -10,7 +10,6 @@ use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
 use crate::text;
 
-/// A customer with all that is known.
 pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let card = look.model.card.as_deref();
     let card = card.filter(|card| card.customer.id == id);

@@ -18,7 +18,6 @@ use crate::{limits, text};
 /// A date that comes sooner stands out.
 const SOON_MS: u64 = 86_400_000;
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("CUSTOMER", 14),
     left("TYPE", 9),
@@ -234,7 +233,6 @@ fn fields(look: &ViewContext<'_>, case: &Case) -> Vec<Line> {
     fields.collect()
 }
 
-/// Text of several lines below another line.
 pub fn indented(long: &str) -> Vec<Line> {
     let lines = long.lines().filter(|line| !line.trim().is_empty());
     let lines = lines.flat_map(|line| text::wrap(&text::sanitise(line), LINE_WIDTH));
@@ -295,7 +293,6 @@ pub fn causes(look: &ViewContext<'_>) -> Grid {
     Grid::new(&CAUSES, kinds.chain(products).collect(), look.words)
 }
 
-/// The name of an agent who stands in a record by id.
 pub fn agent_display_name(model: &Model, id: &str) -> String {
     let name = model.agent(id).and_then(|agent| agent.name.as_deref());
     agent_label(name, id)

@@ -16,7 +16,6 @@ use crate::console::model::Model;
 use crate::console::target::TargetKind;
 use crate::{limits, text};
 
-/// The columns of conversations.
 pub static COLUMNS: [Column; 6] = [
     left("CHANNEL", 7),
     left("CUSTOMER", 14),
@@ -26,7 +25,6 @@ pub static COLUMNS: [Column; 6] = [
     left("SUBJECT", 10),
 ];
 
-/// The columns of channel statistics.
 pub static CHANNELS: [Column; 9] = [
     left("QUEUE", 8),
     left("CHANNEL", 7),

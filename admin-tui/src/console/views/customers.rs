@@ -10,7 +10,6 @@ use crate::console::grid::{
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 
-/// Columns of the callers who gave up.
 pub static UNREACHED: [Column; 6] = [
     left("CALLER", 16),
     right("ATTEMPTS", 5),
@@ -20,7 +19,6 @@ pub static UNREACHED: [Column; 6] = [
     left("STATUS", 12),
 ];
 
-/// Columns of the callbacks.
 pub static CALLBACKS: [Column; 6] = [
     left("CUSTOMER", 14),
     left("QUEUE", 8),
@@ -66,7 +64,6 @@ fn present(look: &ViewContext<'_>, caller: &AbandonedCaller) -> Cell {
     }
 }
 
-/// A caller who gave up.
 pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(caller) = look.model.unreached.iter().find(|one| one.id == id) else {
         return Vec::new();
@@ -98,7 +95,6 @@ pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// Customers to be called back.
 pub fn callbacks(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.callbacks.iter().map(|callback| {
         let agent = callback.agent.as_ref();
@@ -116,7 +112,6 @@ pub fn callbacks(look: &ViewContext<'_>) -> Grid {
     Grid::new(&CALLBACKS, rows.collect(), look.words)
 }
 
-/// A callback.
 pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(callback) = look.model.callbacks.iter().find(|one| one.id == id) else {
         return Vec::new();

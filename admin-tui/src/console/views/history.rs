@@ -11,7 +11,6 @@ use crate::console::paths;
 use crate::console::target::TargetKind;
 use crate::text;
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 10] = [
     left("WHEN", 11),
     left("FROM", 14),

@@ -8,7 +8,6 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
-/// Columns of the phones.
 pub static PHONES: [Column; 5] = [
     left("EXTENSION", 9),
     left("NODE", 8),
@@ -17,7 +16,6 @@ pub static PHONES: [Column; 5] = [
     left("CONTACT", 20),
 ];
 
-/// Columns of the hours.
 pub static HOURS: [Column; 4] = [
     left("HOURS", 12),
     left("STATE", 7),
@@ -25,7 +23,6 @@ pub static HOURS: [Column; 4] = [
     left("NUMBERS", 10),
 ];
 
-/// Registered phones.
 pub fn phones(look: &ViewContext<'_>) -> Grid {
     let zone = look.model.zone();
     let rows = look.model.phones.iter().map(|phone| {
@@ -41,7 +38,6 @@ pub fn phones(look: &ViewContext<'_>) -> Grid {
     Grid::new(&PHONES, rows.collect(), look.words)
 }
 
-/// A registered phone.
 pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(phone) = look.model.phones.iter().find(|phone| key(phone) == id) else {
         return Vec::new();
@@ -63,7 +59,6 @@ fn key(phone: &Registration) -> String {
     format!("{} {}", phone.extension, phone.contact)
 }
 
-/// Opening hours.
 pub fn hours(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.hours.iter().map(|hours| {
         let tone = match (&*hours.state, &hours.overridden_until_at) {
@@ -93,7 +88,6 @@ fn state(hours: &Hours) -> &'static str {
     }
 }
 
-/// One of the opening hours.
 pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(hours) = look.model.hours.iter().find(|hours| hours.name == name) else {
         return Vec::new();

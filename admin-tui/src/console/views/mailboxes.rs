@@ -8,7 +8,6 @@ use crate::console::model::Model;
 use crate::console::target::TargetKind;
 use crate::text;
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 4] = [
     left("MAILBOX", 12),
     left("TYPE", 9),

@@ -39,24 +39,19 @@ use super::view::{Pane, View};
 use super::words::{Translations, english};
 use crate::text;
 
-/// The things that views are made from.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewContext<'a> {
     /// The latest answers of the exchange.
     pub model: &'a Model,
-    /// The language of the user.
     pub words: &'a Translations,
-    /// The time now.
     pub now: Instant,
 }
 
 impl ViewContext<'_> {
-    /// A text in the language of the user.
     pub fn translate<'s>(&'s self, english: &'s str) -> &'s str {
         self.words.translate(english)
     }
 
-    /// A translated text with its placeholders filled in.
     pub fn format(&self, english: &str, values: &[(&str, &str)]) -> String {
         self.words.format(english, values)
     }
@@ -93,7 +88,6 @@ impl ViewContext<'_> {
         text::sanitise(state_label(self.words, of, state)).into_owned()
     }
 
-    /// The time that has passed since then, as people read it.
     pub fn ago(&self, time: &str) -> String {
         self.since(time).map(text::duration).unwrap_or_default()
     }
@@ -140,7 +134,6 @@ impl ViewContext<'_> {
     }
 }
 
-/// The display label for the API state of a case, campaign or task.
 fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str {
     let english = match (of, state) {
         ("campaign", "later") => "scheduled",
@@ -155,21 +148,15 @@ fn state_label<'a>(words: &'a Translations, of: &str, state: &'a str) -> &'a str
     words.find(&format!("{of} {state}")).unwrap_or(english)
 }
 
-/// The form of a line.
 #[derive(Clone, Debug)]
 pub enum LineStyle {
-    /// The heading of a section.
     Heading(String),
-    /// A field and its value.
     Field(String, Cell),
-    /// Plain text.
     Text(Cell),
 }
 
-/// A line of details.
 #[derive(Clone, Debug)]
 pub struct Line {
-    /// Its form.
     pub shape: LineStyle,
     /// The thing that it stands for, if it is another one than the one that is open.
     pub target: Option<Target>,
@@ -189,7 +176,6 @@ impl Line {
         }
     }
 
-    /// The line, which stands for this thing.
     fn of(self, kind: TargetKind, id: &str) -> Self {
         Self {
             target: Some(Target::new(kind, id)),
@@ -214,13 +200,11 @@ fn styled(text: Cell) -> Line {
     Line::new(LineStyle::Text(text))
 }
 
-/// Long text in as many lines as it needs.
 fn wrapped(long: &str) -> Vec<Line> {
     let lines = text::wrap(&text::sanitise(long), LINE_WIDTH);
     lines.iter().map(|line| plain(line)).collect()
 }
 
-/// A field whose value wraps at `width`.
 fn wrapped_field(name: &str, value: &Cell, width: usize) -> Vec<Line> {
     let parts = text::wrap(&value.text, width).into_iter().enumerate();
     parts
@@ -457,7 +441,6 @@ pub fn preview(
     lines
 }
 
-/// An agent by name and id.
 pub fn agent_label(name: Option<&str>, id: &str) -> String {
     match name.filter(|name| !name.is_empty() && *name != id) {
         Some(name) => format!("{name} {id}"),
@@ -465,7 +448,6 @@ pub fn agent_label(name: Option<&str>, id: &str) -> String {
     }
 }
 
-/// The name of an agent whose id a list shows.
 fn name_of<'m>(model: &'m Model, agent: Option<&String>) -> Option<&'m str> {
     model.agent(agent?)?.name.as_deref()
 }
@@ -585,12 +567,10 @@ pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> Strin
     }
 }
 
-/// A text, unless it is empty.
 fn maybe_text(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-/// The tone of an agent's state.
 pub fn agent_tone(state: &str) -> Tone {
     match state {
         "ready" => Tone::Good,

@@ -31,7 +31,6 @@ pub static COLUMNS: [Column; 10] = [
     left("ZONE", 6),
 ];
 
-/// All nodes.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let has_zones = look.model.nodes.iter().any(|node| node.zone.is_some());
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!has_zones)];
@@ -67,7 +66,6 @@ pub struct Gauge {
     pub name: String,
     /// The share in use, if known.
     pub permille: Option<u64>,
-    /// The reading.
     pub text: String,
 }
 
@@ -155,7 +153,6 @@ fn space(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
     Some((share, format!("{used:.decimals$}/{total:.decimals$} GiB")))
 }
 
-/// The tone of a node's state.
 fn tone(state: &str) -> Tone {
     match state {
         "up" => Tone::Good,

@@ -27,7 +27,6 @@ pub static BOARD: [Column; 9] = [
     right("ABAND", 5),
 ];
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 11] = [
     left("QUEUE", 10),
     right("WAIT", 4),
@@ -42,7 +41,6 @@ pub static COLUMNS: [Column; 11] = [
     right("AHT", 5),
 ];
 
-/// Columns of the next callers.
 pub static CALLERS: [Column; 4] = [
     right("#", 1),
     left("CALLER", 16),

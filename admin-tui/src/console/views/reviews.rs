@@ -9,7 +9,6 @@ use crate::console::grid::{
 };
 use crate::console::target::TargetKind;
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 6] = [
     left("STARTED", 16),
     priority_column("AGENT", 12),

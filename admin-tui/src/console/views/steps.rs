@@ -14,7 +14,6 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
-/// Columns of the page.
 pub static COLUMNS: [Column; 6] = [
     left("CUSTOMERS", 24),
     right("COUNT", 8),

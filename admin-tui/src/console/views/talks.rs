@@ -25,7 +25,6 @@ pub static UNWRITTEN: [Column; 5] = [
     left("PROBLEM", 20),
 ];
 
-/// Columns of the recordings.
 pub static RECORDINGS: [Column; 7] = [
     left("WHEN", 11),
     left("CUSTOMER", 12),
@@ -187,7 +186,6 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
     Some(format!("{from} – {other}"))
 }
 
-/// The alarm with this code about something of the site.
 pub(super) fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Option<&'a Alarm> {
     let mut alarms = look.model.board.alarms.iter();
     alarms.find(|alarm| alarm.code == code && alarm.about.iter().any(|name| name == about))

@@ -14,7 +14,6 @@ pub const TARGET_BREACHED: &str = "SW0880";
 /// The alarm of a canary that was rolled back.
 pub const CANARY_ROLLED_BACK: &str = "SW0881";
 
-/// The columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("TARGET", 14),
     left("STATE", 11),

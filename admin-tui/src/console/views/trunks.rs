@@ -9,7 +9,6 @@ use crate::console::grid::{
 use crate::console::target::TargetKind;
 use crate::text;
 
-/// Columns of the list.
 pub static COLUMNS: [Column; 7] = [
     left("TRUNK", 10),
     left("STATE", 11),
@@ -20,7 +19,6 @@ pub static COLUMNS: [Column; 7] = [
     left("REGISTRAR", 10),
 ];
 
-/// All trunks.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut trunks: Vec<&Trunk> = look.model.trunks.iter().collect();
     trunks.sort_by_key(|trunk| (trunk.state != "down", !trunk.off));
@@ -39,7 +37,6 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-/// A trunk with its destinations.
 pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(trunk) = look.model.trunks.iter().find(|trunk| trunk.name == name) else {
         return Vec::new();

@@ -53,7 +53,6 @@ impl EncodingError {
     }
 }
 
-/// The bytes of `value`.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
     encode_into(value, &mut draft);
@@ -116,7 +115,6 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     result
 }
 
-/// Encodes a row's value.
 pub fn encode_row<T: Serialize>(row: &T) -> Vec<u8> {
     encode(row)
 }

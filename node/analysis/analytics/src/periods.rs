@@ -22,11 +22,9 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 /// The store keys of the finished rows that cover an instant.
 #[derive(Debug, Default)]
 pub struct RowsInProgress {
-    /// CDRs.
     pub calls: Vec<Vec<u8>>,
     /// Closed web chats.
     pub chats: Vec<Vec<u8>>,
-    /// Agent states.
     pub agent_states: Vec<Vec<u8>>,
     /// The earliest agent state of the whole history.
     pub first_agent_state: Option<Vec<u8>>,

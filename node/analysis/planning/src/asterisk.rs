@@ -29,7 +29,6 @@ pub enum CallResult {
     /// The log does not say.
     #[default]
     Unknown,
-    /// An agent answered.
     Answered,
     /// The caller hung up.
     Abandoned,
@@ -46,15 +45,11 @@ pub struct LoggedCall {
     pub queue: String,
     /// The dialled number, only if there is no queue.
     pub number: String,
-    /// How it ended.
     pub result: CallResult,
-    /// The wait.
     pub wait_s: Option<i64>,
-    /// The talk time.
     pub talk_s: Option<i64>,
 }
 
-/// The content of a log.
 #[derive(Debug, Default)]
 pub struct CallLog {
     /// The calls, in the order of their first lines.

@@ -5,10 +5,8 @@ use crate::limits::{BACKLOG_MAX, SERVERS_MAX};
 /// Absorbs binary rounding errors before a head count is rounded.
 const EPSILON: f64 = 1e-9;
 
-/// The traffic offered to a queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// The arrival rate.
     pub calls_per_s: f64,
     /// The average handling time (AHT).
     pub handling_s: f64,
@@ -36,7 +34,6 @@ pub struct Service {
 }
 
 impl Load {
-    /// The traffic intensity.
     pub fn erlangs(self) -> f64 {
         self.calls_per_s * self.handling_s
     }
@@ -47,7 +44,6 @@ impl Load {
             .map(|agents| self.service(agents))
     }
 
-    /// The service of this many agents.
     pub fn service(self, agents: u32) -> Service {
         let (erlangs, servers) = (self.erlangs(), f64::from(agents));
         let idle = Service {

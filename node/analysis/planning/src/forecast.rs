@@ -31,7 +31,6 @@ use crate::{each_row, limits, rounded};
 /// Past and future holidays, each with its opening hours in minutes if they are known.
 pub type Holidays = BTreeMap<Date, Option<Vec<Range<u16>>>>;
 
-/// The columns of a holiday table.
 pub fn holiday_schema() -> Schema {
     Schema::new([date_field()])
 }
@@ -51,7 +50,6 @@ pub fn read_holidays(table: &Table) -> Result<Holidays, Error> {
     Ok(holidays)
 }
 
-/// What to forecast.
 #[derive(Clone, Debug)]
 pub struct Request {
     /// The first day; history from then on is ignored. By default the forecast continues the history.

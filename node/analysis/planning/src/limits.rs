@@ -30,7 +30,6 @@ pub const ORIGINS_MAX: i64 = 52;
 /// Entries of one shift import, which is a single log entry.
 pub const SHIFTS_MAX: usize = 20_000;
 
-/// Characters in the name of an activity.
 pub const ACTIVITY_CHARS_MAX: usize = 40;
 
 /// Calls, or agent periods, in an Asterisk log. They are held in memory.

@@ -6,7 +6,6 @@ use jiff::{SignedDuration, Timestamp};
 use strowger_formats::table::Error;
 use strowger_formats::table::cell::excerpt;
 
-/// Minutes of a day.
 pub const DAY_MIN: u16 = 1_440;
 
 /// The output format.
@@ -69,7 +68,6 @@ pub fn minute_of(time: Time) -> u16 {
     u16::from(time.hour().unsigned_abs()) * 60 + u16::from(time.minute().unsigned_abs())
 }
 
-/// The time so many minutes after the start of a day.
 pub fn at_minute(date: Date, minute: u16) -> DateTime {
     DateTime::from(date).saturating_add(SignedDuration::from_mins(minute.into()))
 }
@@ -79,7 +77,6 @@ pub fn add_days(date: Date, days: i64) -> Date {
     date.saturating_add(SignedDuration::from_hours(24 * days))
 }
 
-/// The days from one date to another.
 pub fn days_between(from: Date, to: Date) -> i64 {
     to.duration_since(from).as_hours() / 24
 }

@@ -29,7 +29,6 @@ pub struct Shift {
     pub line: u64,
     /// The agent, as written.
     pub agent: String,
-    /// The start.
     pub start: DateTime,
     /// The exclusive end.
     pub end: DateTime,

@@ -43,7 +43,6 @@ const REDIALS_MAX: u64 = 3;
 enum Event<'r> {
     Act(Action),
     Break(&'r strowger_model::ids::AgentId, breaks::BreakStep),
-    /// A phone answers.
     Answer(CallId, LegId),
     /// Holds only while the call's phase has this serial number.
     Observe(CallId, u32, Observation),

@@ -6,7 +6,6 @@ pub const CALLS: usize = 2_000_000;
 pub const DAYS: u64 = 400;
 /// Any duration in a file or an option.
 pub const DURATION_MS: u64 = 86_400_000;
-/// Runs of one scenario.
 pub const RUNS: i64 = 200;
 /// Each thread holds the calls of one run.
 pub const THREADS: usize = 8;

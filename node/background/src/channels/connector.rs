@@ -43,17 +43,12 @@ pub trait Connector: Sync {
 /// An account, as its connector sees it.
 #[derive(Clone)]
 pub struct Session {
-    /// The node.
     pub context: Arc<NodeContext>,
     /// The site at the time of the account's last change.
     pub site: Arc<Site>,
-    /// Its tenant.
     pub tenant: TenantId,
-    /// The account.
     pub id: AccountId,
-    /// Its name.
     pub name: String,
-    /// Its settings.
     pub spec: AccountSpec,
     health: Arc<Health>,
     /// True from the start of an attempt to send until its result is committed.

@@ -45,7 +45,6 @@ pub const EMAIL_PREFIX_BYTES: u32 = 1 << 20;
 pub const HEADER_BYTES: usize = 256 << 10;
 /// A subject, name or other header value; a longer one is truncated.
 pub const LABEL_BYTES: usize = 1 << 10;
-/// MIME parts of an e-mail.
 pub const MIME_PARTS: usize = 200;
 /// Nested multiparts; each level scans its content again.
 pub const MIME_DEPTH: usize = 20;

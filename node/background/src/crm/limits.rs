@@ -70,7 +70,6 @@ pub const SORT_IMPORT_REST: u32 = 4;
 /// A file is still being imported if rows of it were taken within this time, ms.
 pub const SORT_IMPORT_MS: u64 = 2_000;
 
-/// Longest wait for the commit of a portion.
 pub const SORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Customers looked at before it is noted how far sorting has come, even if nothing has changed.

@@ -79,7 +79,6 @@ struct Sorter<'o> {
     context: &'o NodeContext,
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
-    /// The version of the site.
     version: u64,
     site: &'o Site,
 }

@@ -17,25 +17,19 @@ pub struct SmtpSender {
     from: Address,
 }
 
-/// An attachment.
 pub struct EmailAttachment {
-    /// Its name.
     pub name: String,
     /// Its type, such as `text/csv`.
     pub kind: &'static str,
-    /// The file itself.
     pub bytes: Vec<u8>,
 }
 
 /// An e-mail, without its attachments.
 pub struct OutboundEmail<'a> {
-    /// The recipients.
     pub to: &'a [String],
     /// The local part of its Message-ID. It is stable across retries, so that mail clients can deduplicate.
     pub id: String,
-    /// Its subject.
     pub subject: String,
-    /// Its text.
     pub text: String,
 }
 

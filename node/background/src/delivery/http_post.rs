@@ -16,7 +16,6 @@ use strowger_platform::http_client::{Client, Credential, Destinations, parse_ca_
 
 use crate::delivery::limits;
 
-/// An event on its way.
 #[derive(Clone, Debug)]
 pub struct WebhookMessage {
     /// Stays the same if the event is sent again.

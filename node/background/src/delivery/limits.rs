@@ -7,7 +7,6 @@ pub use strowger_platform::limits::*;
 /// Bytes of such an answer that are read; a receiver that sends more is not heard to the end.
 pub const WEBHOOK_ANSWER_BYTES: u64 = 16_384;
 
-/// The timeout of an SMTP login or command.
 pub const SMTP_REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of `NOOP` and `RSET`. Missing it costs only a new connection.
 pub const SMTP_NOOP_TIMEOUT: Duration = Duration::from_secs(10);

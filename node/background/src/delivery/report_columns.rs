@@ -111,7 +111,6 @@ pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
     columns
 }
 
-/// The columns of call records.
 pub fn cdr_columns() -> Vec<Column> {
     vec![
         column("Started", "started_at", Kind::Time),
@@ -133,7 +132,6 @@ pub fn cdr_columns() -> Vec<Column> {
     ]
 }
 
-/// Each figure with its meaning.
 pub fn stat_definitions() -> Vec<(String, String)> {
     let known = MEANINGS.iter().filter(|one| !one.words.is_empty());
     let outcome = (

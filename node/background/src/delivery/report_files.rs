@@ -7,7 +7,6 @@ use strowger_service::NodeContext;
 /// The beginning of the names of files that are not complete.
 pub const UNFINISHED: &str = ".unfinished-";
 
-/// The folder of this node for reports.
 pub fn report_dir(context: &NodeContext) -> PathBuf {
     let data = context.gauges.data_dir();
     let data = data.as_deref().unwrap_or(context.cluster.data_dir());
@@ -19,7 +18,6 @@ pub fn report_dir(context: &NodeContext) -> PathBuf {
 pub struct TempReport(pub PathBuf);
 
 impl TempReport {
-    /// The place of the file.
     pub fn path(&self) -> &Path {
         &self.0
     }

@@ -17,7 +17,6 @@ use strowger_model::site::ReportFormat;
 /// How the values of a column are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A text.
     Text,
     /// RFC 3339, shown by the clock of the tenant.
     Time,
@@ -31,14 +30,11 @@ pub enum Kind {
     Any,
 }
 
-/// A column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// Its heading.
     pub title: String,
     /// The field of the objects.
     pub field: String,
-    /// Its kind.
     pub kind: Kind,
 }
 

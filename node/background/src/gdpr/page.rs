@@ -61,12 +61,10 @@ impl<'a, W: Write> Page<'a, W> {
         Ok(page)
     }
 
-    /// Begins a part.
     pub(super) fn begin_section(&mut self, title: &str, words: &str) -> io::Result<()> {
         write!(self.out, "<h2>{title}</h2><p>{words}</p>")
     }
 
-    /// Adds a thing to the part.
     pub(super) fn add_item(&mut self, thing: &Value) -> io::Result<()> {
         let line = LINE.iter().filter_map(|name| thing.get(name)?.as_str());
         let line: Vec<&str> = line.filter(|text| !text.is_empty()).take(IN_LINE).collect();
@@ -87,7 +85,6 @@ impl<'a, W: Write> Page<'a, W> {
         self.out.write_all(b"<p>Nothing.</p>")
     }
 
-    /// Ends the page.
     pub(super) fn finish(mut self) -> io::Result<()> {
         self.out.flush()
     }

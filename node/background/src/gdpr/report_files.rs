@@ -135,7 +135,6 @@ impl<'a> Cells<'a> {
         }
     }
 
-    /// Begins the next row.
     fn row(&mut self) {
         self.is_theirs = false;
     }

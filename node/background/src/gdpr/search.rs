@@ -43,7 +43,6 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// The next step for a person.
 enum Next {
     /// The customer's card is still there.
     Card(ErasureRow),

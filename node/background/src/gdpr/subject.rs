@@ -20,11 +20,8 @@ use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
 /// The person whose data is wanted.
 pub struct Subject {
-    /// The tenant.
     pub tenant: TenantId,
-    /// Its site.
     pub site: Arc<Site>,
-    /// The person.
     pub person: DataSubject,
     /// False for a reader who is not to hear messages for extensions.
     pub hears_all: bool,

@@ -9,7 +9,6 @@ use crate::jobs::{Failure, Outcome, Scope};
 
 static QUEUES: Mutex<BTreeMap<QueueId, QueueMetrics>> = Mutex::new(BTreeMap::new());
 
-/// The counters of one queue.
 #[derive(Clone, Debug, Default)]
 pub struct QueueMetrics {
     /// Attempts, by result.
@@ -20,7 +19,6 @@ pub struct QueueMetrics {
     pub is_open: bool,
 }
 
-/// The counters of every queue.
 pub fn snapshot() -> BTreeMap<QueueId, QueueMetrics> {
     QUEUES.lock().clone()
 }

@@ -27,12 +27,9 @@ pub trait Queue: Send + Sync + 'static {
     fn settle(&self, job: &Job, verdict: &Verdict) -> impl Future<Output = bool> + Send;
 }
 
-/// The settings of a queue.
 #[derive(Clone, Debug)]
 pub struct Spec {
-    /// Its kind and target.
     pub id: QueueId,
-    /// Simultaneous attempts.
     pub concurrency: usize,
     /// All jobs share one lane.
     pub is_totally_ordered: bool,
@@ -74,7 +71,6 @@ impl Spec {
     }
 }
 
-/// A request for jobs.
 #[derive(Clone, Copy)]
 pub struct Fetch<'a> {
     /// The most jobs to return. The outbox is asked only for as many as can start at once.
@@ -98,7 +94,6 @@ impl Fetch<'_> {
     }
 }
 
-/// The result of a fetch.
 #[derive(Debug, Default)]
 pub struct Batch {
     /// The due jobs.

@@ -7,7 +7,6 @@ pub use strowger_platform::limits::*;
 /// Exceeds the SMTP client's own timeouts, which classify a stall better.
 pub const EMAIL_JOB_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// How often a job under a restore hold is checked.
 pub const RESTORE_HOLD_RECHECK: Duration = Duration::from_secs(5);
 
 /// Age of an event, ms, from which on it is an alarm even if its receiver takes it now.

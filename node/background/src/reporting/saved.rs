@@ -36,9 +36,7 @@ const DECIMALS_MAX: usize = 6;
 /// A saved report of the site.
 #[derive(Clone, Copy)]
 pub struct SavedReport<'s> {
-    /// Its name.
     pub name: &'s str,
-    /// Its definition.
     pub spec: &'s SavedReportSpec,
 }
 
@@ -104,7 +102,6 @@ pub async fn sections(
 }
 
 impl SavedReport<'_> {
-    /// Its heading.
     pub fn title(&self, language: Language) -> &str {
         match localised(&self.spec.title, &self.spec.title_zh, language) {
             "" => self.name,

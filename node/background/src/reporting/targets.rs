@@ -29,7 +29,6 @@ use crate::reporting::limits;
 
 /// How often the date and the leadership are looked at.
 const TICK: Duration = Duration::from_secs(5);
-/// The pause after a failed delivery.
 const MAIL_RETRY: Duration = Duration::from_secs(60);
 /// Time for a day's last entries to be applied.
 const SETTLE_MS: u64 = 2_000;

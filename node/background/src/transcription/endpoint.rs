@@ -14,7 +14,6 @@ use crate::transcription::limits;
 /// A configured endpoint. Cheap to clone.
 #[derive(Clone)]
 pub struct Endpoint {
-    /// Its settings.
     pub spec: Arc<TranscriptionSpec>,
     client: Client,
     token: Option<String>,

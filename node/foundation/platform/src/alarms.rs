@@ -30,7 +30,6 @@ const PAUSE: Duration = Duration::from_secs(2);
 const REWORDED: Duration = Duration::from_secs(30);
 /// How often the conditions are compared with those in the log, in case a report was lost.
 const LOOK: Duration = Duration::from_secs(5);
-/// How long a proposal may take.
 const PROPOSE: Duration = Duration::from_secs(2);
 /// Conditions stored at once; further ones are dropped.
 const HELD_MAX: usize = 1_024;
@@ -114,7 +113,6 @@ impl NodeAlarms {
         self.raise(code, key, Severity::Critical, what, next);
     }
 
-    /// Clears the condition with this code and key, if there is one.
     pub fn clear(&self, code: &'static str, key: &str) {
         if self.0.held.lock().remove(&(code, key.to_owned())).is_some() {
             tracing::info!(code, key, "alarm cleared");

@@ -12,7 +12,6 @@ use strowger_model::cluster::host::{BackupStatus, FailedBackup, RetainedBackup};
 use crate::alarms::wall;
 use crate::fault::OperatorError;
 
-/// The file, in the data folder.
 const FILE: &str = "backups.json";
 /// Bytes of the file that are read. It has some hundred for each backup.
 const BYTES_MAX: u64 = 256 << 10;
@@ -44,7 +43,6 @@ pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorE
     replace(data, note);
 }
 
-/// Notes that somebody has saved the key of the exchange.
 pub fn record_key_saved(data: &Path) {
     if !data.join("identity/incarnations").exists() {
         return;

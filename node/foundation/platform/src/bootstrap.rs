@@ -89,7 +89,6 @@ pub fn token_file(data: &Path) -> PathBuf {
     data.join("admin.token")
 }
 
-/// The file with the certificate of the cluster's authority.
 pub fn ca_file(data: &Path) -> PathBuf {
     data.join("ca.pem")
 }

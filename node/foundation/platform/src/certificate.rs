@@ -38,7 +38,6 @@ use crate::limits;
 /// Makes a certificate of that which [`Source::now`] says, valid between these seconds since 1970.
 type Make = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
 
-/// Where certificates come from.
 struct Source {
     /// The protocol that is served with them, as alarms name it.
     protocol: &'static str,
@@ -64,7 +63,6 @@ pub struct Certificate {
     public: Mutex<Option<(String, Arc<CertifiedKey>)>>,
 }
 
-/// The certificates that a node serves.
 #[derive(Clone, Debug, Default)]
 pub struct Certificates {
     /// For HTTPS. Not needed where the API is served on loopback only.
@@ -203,7 +201,6 @@ impl Certificate {
         *self.public.lock() = public;
     }
 
-    /// The end of its validity.
     pub fn expires_at(&self) -> TimeMs {
         self.served.lock().ends
     }
@@ -337,7 +334,6 @@ fn by_cluster(keyring: Keyring, addresses: SanFormat) -> Box<Make> {
     })
 }
 
-/// The certificate in these files.
 fn read(files: &TlsFiles) -> Result<CertifiedKey, String> {
     let named = |file: &std::path::Path, why: String| format!("{}: {why}", file.display());
     let text = |file: &std::path::Path| {
@@ -453,7 +449,6 @@ mod tests {
         assert_eq!(severity(), None);
     }
 
-    /// The names in the certificate that is served.
     fn names(certificate: &Certificate) -> String {
         let key = key(certificate);
         let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");

@@ -32,7 +32,6 @@ pub fn wall() -> TimeMs {
         .map_or_else(system, TimeMs)
 }
 
-/// The system clock.
 pub fn system() -> TimeMs {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     TimeMs(u64::try_from(since.unwrap_or_default().as_millis()).unwrap_or(u64::MAX))

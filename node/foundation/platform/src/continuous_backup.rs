@@ -9,7 +9,6 @@ use crate::object_store::Backend;
 /// The `[backup]` section of the node file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The destination.
     pub backend: Backend,
     /// The length of the recovery window.
     pub retain_days: u64,
@@ -34,7 +33,6 @@ impl Progress {
         u64::try_from(self.confirmed.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// The same for the API.
     pub fn view(&self) -> strowger_api::ContinuousBackup {
         strowger_api::ContinuousBackup {
             lag_ms: self.lag_ms(),

@@ -57,7 +57,6 @@ pub struct FdBudget {
 }
 
 impl FdBudget {
-    /// The shares of this many descriptors.
     pub fn from_limit(limit: usize) -> Self {
         let store_files = (limit / 8).min(512);
         let http = (limit / 20).min(limits::CONNECTIONS_MAX);

@@ -25,7 +25,6 @@ const MIB: u64 = 1 << 20;
 const RESERVE: &str = "reserve";
 /// A file written to test whether the disk takes anything at all.
 const TRIAL: &str = "trial";
-/// Its size.
 const TRIAL_BYTES: usize = 1 << 20;
 /// With less than this an operator has to act at once, however small the disk is: the store writes
 /// its log and new files before it removes old ones.
@@ -35,12 +34,10 @@ const WAIT: Duration = Duration::from_secs(1);
 /// It logs this again after this many checks.
 const SAY_AGAIN: u32 = 60;
 
-/// The size of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
     /// Bytes that a node may still write.
     pub free: u64,
-    /// All bytes.
     pub size: u64,
 }
 
@@ -92,7 +89,6 @@ impl DiskSpace {
     }
 }
 
-/// Watches the disk of a data folder.
 #[derive(Debug)]
 pub struct DiskWatch {
     folder: PathBuf,
@@ -108,7 +104,6 @@ impl DiskWatch {
         }
     }
 
-    /// The folder.
     pub fn dir(&self) -> &Path {
         &self.folder
     }

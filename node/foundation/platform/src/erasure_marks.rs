@@ -25,7 +25,6 @@ pub const AWAITS_POSTGRES: &str = "erasure-awaits-postgres";
 pub struct TombstoneKey(pub [u8; 32]);
 
 impl TombstoneKey {
-    /// A new one.
     pub fn draw() -> Self {
         Self(rand::random())
     }
@@ -39,12 +38,10 @@ impl TombstoneKey {
         mark
     }
 
-    /// The mark of a customer.
     pub fn hash_customer(&self, id: &CustomerId) -> Tombstone {
         self.mark("customer", id.as_str())
     }
 
-    /// The mark of an e-mail address.
     pub fn hash_email(&self, address: &str) -> Tombstone {
         self.mark("email", &address.to_lowercase())
     }
@@ -56,7 +53,6 @@ impl TombstoneKey {
         self.mark("unlinked", &format!("{client}\0{}", address.to_lowercase()))
     }
 
-    /// The mark of a number.
     pub fn hash_number(&self, number: E164) -> Tombstone {
         self.mark("number", &number.to_string())
     }

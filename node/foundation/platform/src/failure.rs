@@ -36,7 +36,6 @@ pub enum Scope {
 /// A classified error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// Whose fault it is.
     pub scope: Scope,
     /// The provider's words. They may contain personal data: see [`Self::redacted`].
     pub message: String,
@@ -57,32 +56,26 @@ impl Failure {
         }
     }
 
-    /// See [`Scope::Permanent`].
     pub fn permanent(message: impl Into<String>) -> Self {
         Self::new(Scope::Permanent, message)
     }
 
-    /// See [`Scope::Temporary`].
     pub fn temporary(message: impl Into<String>) -> Self {
         Self::new(Scope::Temporary, message)
     }
 
-    /// See [`Scope::Provider`].
     pub fn provider(message: impl Into<String>) -> Self {
         Self::new(Scope::Provider, message)
     }
 
-    /// See [`Scope::Unclassified`].
     pub fn unclassified(message: impl Into<String>) -> Self {
         Self::new(Scope::Unclassified, message)
     }
 
-    /// See [`Scope::UnknownOutcome`].
     pub fn unknown_outcome(message: impl Into<String>) -> Self {
         Self::new(Scope::UnknownOutcome, message)
     }
 
-    /// Sets the delay that the provider asks for.
     #[must_use]
     pub fn with_retry_after(mut self, delay: impl Into<Option<Duration>>) -> Self {
         self.retry_after = delay.into().map(|delay| delay.min(RETRY_AFTER_MAX));

@@ -414,23 +414,17 @@ pub mod code {
     pub const DEMO_SITE: &str = "SW0503";
 }
 
-/// Exit codes of the commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
-    /// Refused by the exchange or the system.
     Refused = 1,
-    /// Used wrongly.
     Usage = 2,
-    /// Named something that does not exist.
     NotFound = 3,
     /// Unreachable, or not done in time.
     Unreachable = 4,
-    /// A file is invalid.
     InvalidFile = 5,
 }
 
-/// An error as an operator sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorError {
     /// Stable code, see [`code`].
@@ -441,7 +435,6 @@ pub struct OperatorError {
     pub place: Option<String>,
     /// The next step for the operator.
     pub next: String,
-    /// Exit code of a command that ends with it.
     pub exit: Exit,
 }
 
@@ -484,7 +477,6 @@ impl OperatorError {
         }
     }
 
-    /// The same with a place.
     #[must_use]
     pub fn at(mut self, place: impl Into<String>) -> Self {
         self.place = Some(place.into());
@@ -522,7 +514,6 @@ impl OperatorError {
         }
     }
 
-    /// The body of an error answer.
     pub fn to_body(&self) -> ErrorBody {
         ErrorBody {
             error: self.to_problem(),

@@ -32,10 +32,8 @@ const IDLE_CONNECTIONS: usize = 128;
 /// A response whose body is still to be read.
 pub type Response = ureq::http::Response<ureq::Body>;
 
-/// The addresses that a client may connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Destinations {
-    /// All.
     Any,
     /// No loopback, link-local or private addresses.
     Public,

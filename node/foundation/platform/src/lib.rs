@@ -39,5 +39,4 @@ pub mod turn;
 pub mod usage;
 pub mod webrtc_login;
 
-/// Version of the program.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -95,7 +95,6 @@ pub const NAME_LETTERS_MAX: usize = 64;
 /// Letters of a generated password: 20 of 32 possible letters each, 100 bits.
 pub const PASSWORD_LETTERS: usize = 20;
 
-/// Longest time for reading a request and answering it.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// … this many times. Then the connection is broken.
@@ -105,7 +104,6 @@ pub const PROBES: u32 = 3;
 /// this time instead of by the number of probes, so it is as long as all probes together.
 pub const UNTAKEN_MAX: Duration = Duration::from_secs(60);
 
-/// How often the invariants of the state are checked.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Connections to the HTTP interface at once; further ones are closed at once.
@@ -121,7 +119,6 @@ pub const FULL_NOTE_INTERVAL: Duration = Duration::from_secs(10);
 /// Letters of an access token's secret: 32 possible letters each, 260 bits.
 pub const TOKEN_LETTERS: usize = 52;
 
-/// Events read from the rows at a time for one reader.
 pub const EVENTS_PER_READ: usize = 256;
 
 /// Records in one answer of a list that is read in pages.
@@ -140,7 +137,6 @@ pub const COMMIT_DEADLINE: Duration = Duration::from_secs(5);
 /// Bytes of a blob sent between nodes in one piece.
 pub const BLOB_PIECE_BYTES: usize = 256 << 10;
 
-/// Longest wait for one piece of a blob.
 pub const BLOB_PIECE_DEADLINE: Duration = Duration::from_secs(5);
 
 /// How often a node looks for blobs that it lacks.
@@ -173,7 +169,6 @@ pub const CERTIFICATE_LOOK: Duration = Duration::from_secs(5);
 /// An operator is told so long before the end of a certificate that nobody has replaced.
 pub const CERTIFICATE_ENDS_MS: u64 = 14 * 86_400_000;
 
-/// The longest file with a certificate or its key.
 pub const CERTIFICATE_BYTES_MAX: u64 = 256 * 1_024;
 
 /// Timeout for an outbound HTTP connection, including the proxy tunnel and the TLS handshake.
@@ -273,7 +268,6 @@ pub const IMPORT_REST_SHARE: u32 = 2;
 /// … but not longer than this.
 pub const IMPORT_REST_MAX: Duration = Duration::from_millis(200);
 
-/// Longest wait for the commit of imported rows.
 pub const IMPORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Cases that an agent's screen shows of a customer, and of those for which the agent works.

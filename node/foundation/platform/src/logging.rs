@@ -266,7 +266,6 @@ impl LogFile {
         }))))
     }
 
-    /// All its files.
     fn files(&self) -> Vec<File> {
         let log = self.lock();
         let open = |age| {

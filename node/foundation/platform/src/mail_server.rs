@@ -25,24 +25,19 @@ pub fn is_address(text: &str) -> bool {
     text.parse::<Address>().is_ok()
 }
 
-/// The encryption of a connection to a mail server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encryption {
     /// Implicit TLS (RFC 8314).
     Implicit,
     /// Mandatory STARTTLS (RFC 3207, RFC 2595).
     StartTls,
-    /// Plaintext.
     None,
 }
 
-/// The location of an SMTP or IMAP server.
 pub struct Endpoint {
     /// A host name or IP address.
     pub host: String,
-    /// The TCP port.
     pub port: u16,
-    /// The encryption.
     pub encryption: Encryption,
 }
 

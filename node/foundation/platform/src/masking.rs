@@ -29,7 +29,6 @@ use strowger_state::crm::participant::address_spans;
 
 /// Stands for what is hidden. Nobody can dial it, and no code begins with it.
 pub const HIDDEN: &str = "****";
-/// Digits that stay visible.
 const SHOWN_DIGITS: usize = 4;
 /// Digits of the longest number that is hidden: those of payment cards are longer than any telephone number.
 const DIGITS_MAX: usize = 19;
@@ -91,7 +90,6 @@ struct Found {
 }
 
 impl Mask {
-    /// A mask that shows so much of people outside the site.
     pub fn new(shows: PrivacyLevel, site: Option<Arc<Site>>) -> Self {
         Self {
             shows,
@@ -100,7 +98,6 @@ impl Mask {
         }
     }
 
-    /// The mask of a role, as the site says.
     pub fn for_role(state: &State, role: Role) -> Self {
         let site = state.first_site().map(|row| Arc::clone(&row.site));
         let shows = match &site {
@@ -141,7 +138,6 @@ impl Mask {
         self
     }
 
-    /// True if it hides those.
     pub fn hides_content(&self) -> bool {
         self.hides_content
     }
@@ -151,7 +147,6 @@ impl Mask {
         self.shows
     }
 
-    /// True if no number is hidden.
     pub fn shows_numbers(&self) -> bool {
         self.shows == PrivacyLevel::Full
     }
@@ -221,7 +216,6 @@ impl Mask {
         }
     }
 
-    /// Masks a customer's name and fields.
     pub fn redact_customer(&self, mut customer: api::Customer) -> api::Customer {
         for text in customer.fields.values_mut().chain([&mut customer.name]) {
             self.redact_value(text);
@@ -343,7 +337,6 @@ impl Mask {
         }
     }
 
-    /// An answer without what its reader is not to see.
     pub async fn mask_response(&self, response: Response) -> Response {
         let kind = response.headers().get(header::CONTENT_TYPE);
         let kind = kind.and_then(|kind| kind.to_str().ok()).unwrap_or_default();
@@ -376,7 +369,6 @@ impl Mask {
             .into()
     }
 
-    /// A number as it is shown.
     fn shown(&self, number: &str) -> String {
         let digits = number.chars().filter(char::is_ascii_digit);
         let digits: Vec<char> = digits.collect();

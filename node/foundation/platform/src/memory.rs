@@ -2,7 +2,6 @@
 
 use tikv_jemalloc_ctl::{Error, epoch, stats};
 
-/// The memory of this process.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Memory {
     /// Allocated and not freed, in bytes.

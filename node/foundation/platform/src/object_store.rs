@@ -21,13 +21,11 @@ pub const HIDDEN: io::ErrorKind = io::ErrorKind::Unsupported;
 /// The recording archive, as the node file configures it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
-    /// The destination.
     pub backend: Backend,
     /// Days after the end of a call at which its recording moves.
     pub after_days: u64,
 }
 
-/// The type of store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Backend {
     /// An existing directory.
@@ -36,7 +34,6 @@ pub enum Backend {
     S3(Box<S3>),
 }
 
-/// Classifies an error of either backend.
 pub fn classify(error: io::Error) -> Failure {
     match error.kind() {
         // One object may be damaged, or the store may drop every upload.

@@ -14,7 +14,6 @@ const USERS: &str = "/etc/passwd";
 /// The user that the package makes for its service.
 const OF_SERVICE: &str = "strowger";
 
-/// A user of the system and the user's group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owner {
     uid: u32,
@@ -51,7 +50,6 @@ impl Owner {
         })
     }
 
-    /// True for the user who has every right.
     pub fn is_root(self) -> bool {
         self.uid == 0
     }

@@ -63,7 +63,6 @@ impl ActorRequest {
     }
 }
 
-/// A request of one daemon to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerRequest {
     /// The status of the node. Answered with [`PeerStatus`].
@@ -88,25 +87,21 @@ pub enum PeerRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SipMessages(pub Vec<TracedMessage>);
 
-/// A passage of a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Recorded")]
 pub struct ReplicatedChunk {
-    /// The recording.
     pub recording: RecordingId,
     /// The passage, as it is written (`recordings::read_chunk`).
     #[serde(with = "encoding::bytes")]
     pub passage: Vec<u8>,
 }
 
-/// The status of a node, as it reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerStatus {
     /// Raft term.
     pub term: u64,
     /// Last applied index.
     pub applied: u64,
-    /// Version of the program.
     pub version: String,
     /// Hash of the state at `applied`.
     pub state_hash: Option<[u8; 16]>,
@@ -118,10 +113,8 @@ pub struct PeerStatus {
     /// Expiry of its certificate for SIP over TLS.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub sip_certificate_ends: Option<TimeMs>,
-    /// Its resource usage.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub usage: strowger_api::NodeUsage,
-    /// When its last scrub completed.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub scrubbed_at: Option<TimeMs>,
 }
@@ -131,7 +124,6 @@ pub struct PeerStatus {
 #[serde(rename = "Piece")]
 pub struct BlobChunk(pub Option<Vec<u8>>);
 
-/// Whether the node has all the blobs asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Held")]
 pub struct BlobsPresent(pub bool);
@@ -159,7 +151,6 @@ pub async fn send_request<T: serde::de::DeserializeOwned>(
     encoding::decode(&answer).ok()
 }
 
-/// The status of this node.
 pub async fn status(
     cluster: &Cluster,
     certificates: &Certificates,

@@ -2,12 +2,10 @@
 
 use strowger_model::ids::Mac;
 
-/// The name by which a phone logs in.
 pub fn login_name(phone: Mac) -> String {
     format!("{LOGIN}{phone}")
 }
 
-/// The phone that logs in by this name.
 pub fn parse_login(login: &str) -> Option<Mac> {
     let phone = login.strip_prefix(LOGIN)?.parse().ok()?;
     (self::login_name(phone) == login).then_some(phone)

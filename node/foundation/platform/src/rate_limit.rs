@@ -81,7 +81,6 @@ impl<K: Eq + Hash> Buckets<K> {
         self.levels.remove(key);
     }
 
-    /// Empties all of them.
     pub fn clear(&mut self) {
         self.levels.clear();
     }

@@ -64,7 +64,6 @@ impl SideRuntime {
         })
     }
 
-    /// Spawns tasks there.
     pub fn handle(&self) -> &Handle {
         &self.handle
     }

@@ -102,7 +102,6 @@ impl Credentials {
 /// connection and signs nothing.
 pub struct SealKey(XChaCha20Poly1305);
 
-/// The beginning of a [`SealKey`]'s text.
 const SEAL_KEY_PREFIX: &str = "swk1.";
 
 impl SealKey {
@@ -128,7 +127,6 @@ impl SealKey {
         open_with(&self.0, key, sealed)
     }
 
-    /// Encrypts a secret to be stored under `key`.
     pub fn seal_secret(&self, key: &[u8], plain: &[u8]) -> Vec<u8> {
         seal_with(&self.0, key, plain)
     }
@@ -323,19 +321,16 @@ impl Vault {
         seal_with(&self.seal, &name, password.as_bytes())
     }
 
-    /// Seals the password of a phone that sets itself up.
     pub fn seal_phone(&self, tenant: &TenantId, phone: Mac, password: &str) -> Vec<u8> {
         let name = secret_key(tenant, &phone_secret(phone));
         seal_with(&self.seal, &name, password.as_bytes())
     }
 
-    /// Opens the sealed password of such a phone.
     pub fn open_phone(&self, tenant: &TenantId, phone: Mac, sealed: &[u8]) -> Option<String> {
         let name = secret_key(tenant, &phone_secret(phone));
         String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()
     }
 
-    /// The committed password of such a phone.
     pub fn phone_password(
         &self,
         rows: &dyn RowsRead,
@@ -346,7 +341,6 @@ impl Vault {
         self.open_phone(tenant, phone, &sealed)
     }
 
-    /// The credentials of such a phone that logs in as `login`.
     pub fn phone_credentials(
         &self,
         rows: &dyn RowsRead,
@@ -457,7 +451,6 @@ impl Vault {
         seal_with(&self.seal, &name, &key.0)
     }
 
-    /// Opens such a sealed key.
     pub fn open_tombstone_key(&self, tenant: &TenantId, sealed: &[u8]) -> Option<TombstoneKey> {
         let key = open_with(&self.seal, &secret_key(tenant, &tombstone_secret()), sealed)?;
         Some(TombstoneKey(key.try_into().ok()?))
@@ -544,7 +537,6 @@ impl Vault {
     }
 }
 
-/// The secret of an access token.
 pub fn generate_token_secret() -> String {
     letters(&rand::random::<[u8; limits::TOKEN_LETTERS]>())
 }

@@ -34,7 +34,6 @@ pub enum WatchdogCheck {
     Lease,
 }
 
-/// The number of duties.
 const DUTIES: usize = 3;
 
 static MANAGER: LazyLock<Option<Manager>> = LazyLock::new(|| Manager::named_by(std::env::var_os));
@@ -53,7 +52,6 @@ pub fn notify_status(text: &str) {
     }
 }
 
-/// Reports that the node serves.
 pub fn notify_ready() {
     if let Some(manager) = &*MANAGER {
         manager.said.lock().is_ready = true;
@@ -69,7 +67,6 @@ pub fn reload(work: impl FnOnce()) {
     }
 }
 
-/// Reports that the node ends.
 pub fn notify_stopping() {
     if let Some(manager) = &*MANAGER {
         manager.send("STOPPING=1");

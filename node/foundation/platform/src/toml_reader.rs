@@ -15,12 +15,9 @@ use toml::de::{DeTable, DeValue};
 
 use crate::fault::OperatorError;
 
-/// The codes a kind of document uses for its errors.
 #[derive(Clone, Copy, Debug)]
 pub struct TomlErrorCodes {
-    /// Not TOML.
     pub syntax: &'static str,
-    /// Unknown section or key.
     pub unknown: &'static str,
     /// Missing, wrong type, out of range.
     pub value: &'static str,
@@ -45,11 +42,9 @@ pub struct TomlSource<'t> {
 /// A value from an environment variable that overrides the text.
 #[derive(Debug)]
 pub struct Override<'t> {
-    /// Name of the variable.
     pub variable: &'t str,
     /// `section.key` in small letters.
     pub name: String,
-    /// The value.
     pub value: Spanned<DeValue<'t>>,
     /// Set when the key is read.
     pub used: Cell<bool>,
@@ -58,17 +53,14 @@ pub struct Override<'t> {
 /// A name and its text, each with its position.
 pub type NamedText = (Located<String>, Located<String>);
 
-/// A value and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Located<T> {
-    /// The value.
     pub value: T,
     /// `file:line`.
     pub place: String,
 }
 
 impl<T> Located<T> {
-    /// Another value at the same position.
     pub fn with_value<U>(&self, value: U) -> Located<U> {
         Located {
             value,
@@ -78,7 +70,6 @@ impl<T> Located<T> {
 }
 
 impl<'t> TomlSource<'t> {
-    /// A text with its file name and the values that override it.
     pub fn new(
         file: &'t str,
         text: &'t str,

@@ -15,13 +15,11 @@ use strowger_state::State;
 use crate::alarms::wall;
 use crate::secrets::Vault;
 
-/// The beginning of all these names.
 const PREFIX: &str = "page-";
 
 /// How long a login holds. The page asks for the next one after half of it.
 pub const LASTS_MS: u64 = 600_000;
 
-/// The login of one page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SoftphoneLogin {
     token: TokenId,
@@ -41,7 +39,6 @@ impl SoftphoneLogin {
         Self { token, ends_at }
     }
 
-    /// Reads the name of a login; `None` if it is not that of a page.
     pub fn parse(name: &str) -> Option<Self> {
         let (token, ends_at) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
         let login = Self {
@@ -51,17 +48,14 @@ impl SoftphoneLogin {
         (login.to_string() == name).then_some(login)
     }
 
-    /// The access token that it belongs to.
     pub fn token(&self) -> TokenId {
         self.token
     }
 
-    /// When it ends.
     pub fn expires_at(&self) -> TimeMs {
         self.ends_at
     }
 
-    /// The password to it.
     pub fn password(&self, vault: &Vault) -> String {
         vault.derive_name(&format!("password of {self}"))
     }

@@ -418,7 +418,6 @@ fn retry_words(retry: Retry) -> String {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[campaign]]`.
     pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CampaignSpec::default();
         fill(

@@ -172,7 +172,6 @@ pub(super) fn term(text: &Located<String>) -> Result<SlaDuration, OperatorError>
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[case]]`.
     pub(super) fn case(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let known = part.peek("name").map(KindName::from);
         let known = known.and_then(|name| built_in_kinds().get(&name));

@@ -491,7 +491,6 @@ fn step_words(step: &RelaxStep) -> String {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[skill]]`.
     pub(super) fn skill(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[SKILL], self, &mut part)?;
         let name = read_name(&mut part, "name")?;
@@ -501,7 +500,6 @@ impl SiteReader<'_> {
         Err(duplicate("skill", &name))
     }
 
-    /// Reads `[[team]]`.
     pub(super) fn team(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[TEAM], self, &mut part)?;
         let name = read_name(&mut part, "name")?;
@@ -511,7 +509,6 @@ impl SiteReader<'_> {
         Err(duplicate("team", &name))
     }
 
-    /// Reads `[[pause]]`.
     pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = PauseSpec::default();
         fill(&[PAUSE], self, &mut part, &mut spec)?;
@@ -525,7 +522,6 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Reads `[[queue]]`.
     pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = QueueSpec::default();
         fill(tables::QUEUE, self, &mut part, &mut spec)?;
@@ -557,7 +553,6 @@ impl SiteReader<'_> {
         Ok(relax)
     }
 
-    /// Reads a rule about skills.
     pub(super) fn skill_rule(
         &mut self,
         text: &Located<String>,
@@ -590,7 +585,6 @@ impl SiteReader<'_> {
         Ok(step)
     }
 
-    /// Reads `[[agent]]`.
     pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = AgentSpec::default();
         fill(&[AGENT], self, &mut part, &mut spec)?;

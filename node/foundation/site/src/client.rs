@@ -121,7 +121,6 @@ pub(super) const NUMBER: NumberKey = NumberKey::manual(
 .since(1);
 
 impl SiteReader<'_> {
-    /// Reads `[[client]]`.
     pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ClientSpec::default();
         fill(tables::CLIENT, self, &mut part, &mut spec)?;
@@ -171,7 +170,6 @@ impl SiteReader<'_> {
         known.map_or(Ok(()), |_| Err(duplicate("client", &name)))
     }
 
-    /// The client company with this name.
     pub(super) fn client_named(&self, text: &Located<String>) -> Result<ClientName, OperatorError> {
         let known = self.read.site.clients.keys().map(ClientName::as_str);
         check_reference("client", &text.value, &text.place, known)?;

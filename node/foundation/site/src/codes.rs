@@ -17,7 +17,6 @@ const OF_AGENTS: [&str; 9] = [
     "*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19",
 ];
 
-/// Letters of a code.
 const LENGTH_MAX: usize = 8;
 
 const VOICEMAIL: CodeKey = CodeKey::text(
@@ -113,7 +112,6 @@ pub(super) fn check_unused(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[codes]`.
     pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut codes = FeatureCodes::default();
         fill(&[CODES], self, &mut part, &mut codes)?;

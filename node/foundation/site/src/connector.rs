@@ -50,7 +50,6 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[connector]]`.
     pub(super) fn connector_account(
         &mut self,
         mut part: Part<'_, '_>,

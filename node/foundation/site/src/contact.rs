@@ -62,7 +62,6 @@ pub(super) const UNLISTED: ExtensionKey = ExtensionKey::flag(
 .since(3);
 
 impl SiteReader<'_> {
-    /// Reads `[[contact]]`.
     pub(super) fn shared_contact(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut contact = SharedContact::default();
         fill(&[CONTACT], self, &mut part, &mut contact)?;

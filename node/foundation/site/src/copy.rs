@@ -132,7 +132,6 @@ pub(super) const COPY: &[CopyKey] = &[
     ).since(1),
 ];
 
-/// Checks the address of a file.
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = text.value.parse::<Uri>().unwrap_or_default();
     let is_plain = uri
@@ -216,7 +215,6 @@ mod tests {
     use super::super::{ParsedSite, read};
     use super::*;
 
-    /// A site that has a table with these lines copied.
     fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.10\"]\n[tenant]\nname = \"t\"\n\

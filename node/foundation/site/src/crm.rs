@@ -9,7 +9,6 @@ use super::emergency;
 use super::keys::GlobalKey;
 use super::read::invalid_value;
 
-/// Digits of a country code, area code or prefix at most.
 const CODE_DIGITS_MAX: usize = 8;
 /// Stands for a country that cannot be read.
 const UNREAD: &str = "?";

@@ -26,7 +26,6 @@ const AGENTS_NAMED: usize = 8;
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
-/// A description of the site, without mistakes.
 pub fn report(site: &Site) -> SiteReport {
     let topics = [
         ("Numbers", numbers(site)),

@@ -22,7 +22,6 @@ use super::{
 /// Lines shown; further ones are only counted.
 const LINES_MAX: usize = 400;
 
-/// The difference between two sites.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Difference {
     /// Lines `+ …`, `- …`, `~ …`.
@@ -35,7 +34,6 @@ pub struct Difference {
     pub queues: BTreeSet<QueueName>,
 }
 
-/// Compares the site in force, if any, with a new one.
 pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     let empty = Site::default();
     let before = old.unwrap_or(&empty);

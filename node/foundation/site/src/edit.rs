@@ -34,7 +34,6 @@ pub type Objects = BTreeMap<String, Values>;
 /// File contents by path.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
-/// A site configuration being edited.
 #[derive(Debug)]
 pub struct Draft {
     document: DocumentMut,

@@ -241,7 +241,6 @@ fn is_same_folder(a: &EmailSpec, b: &EmailSpec) -> bool {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[email]]`.
     pub(super) fn email_account(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Email, EMAIL, &mut part)?;
         let mut others = self.read.site.accounts.iter();

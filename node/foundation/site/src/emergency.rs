@@ -11,7 +11,6 @@ use super::keys::{ExtensionKey, GlobalKey};
 use super::read::{invalid_value, value_error};
 use super::words;
 
-/// Digits of an emergency number at most.
 const DIGITS_MAX: usize = 8;
 
 /// Emergency numbers by country calling code, as dialled from fixed lines. If a country has one
@@ -142,7 +141,6 @@ pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
 ).since(2)
 .display_with(|extension| words::optional(extension.emergency_caller_id.as_ref()));
 
-/// The digits of an emergency caller ID.
 pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError> {
     numbering::strip_separators(text)
         .filter(|digits| numbering::is_number(digits))

@@ -118,7 +118,6 @@ pub(super) const FAX: &[FaxKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[fax]]`.
     pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = FaxSpec::default();
         fill(&[FAX], self, &mut part, &mut spec)?;

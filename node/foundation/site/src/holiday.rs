@@ -42,7 +42,6 @@ pub(super) const HOLIDAY: &[NameKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[holiday]]`.
     pub(super) fn holidays(&mut self, mut parts: Vec<Part<'_, '_>>) {
         // Calendars only fill the days that are left.
         parts.sort_by_key(|part| part.key_location("file").is_some());

@@ -30,13 +30,11 @@ pub type ImportedExtensions = BTreeMap<Extension, (ExtensionSpec, Option<Mailbox
 /// The site after an import.
 #[derive(Clone, Debug, Default)]
 pub struct Import {
-    /// The site.
     pub site: Site,
     /// Passwords by extension, as the file gives them.
     pub passwords: BTreeMap<Extension, String>,
     /// The file's other extensions, which keep their password or get a generated one.
     pub passwordless: BTreeSet<Extension>,
-    /// Extensions that are new.
     pub added: BTreeSet<Extension>,
     /// Extensions whose settings or voicemail box changed.
     pub changed: BTreeSet<Extension>,
@@ -46,7 +44,6 @@ pub struct Import {
     pub disabled: usize,
     /// Follow Me settings, to commit once the site is active.
     pub follow_me: BTreeMap<Extension, FollowMeChange>,
-    /// What was not carried over.
     pub warnings: Vec<String>,
 }
 

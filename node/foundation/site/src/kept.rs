@@ -14,23 +14,19 @@ use strowger_model::site::{Account, CredentialSpec, Site, TurnSpec};
 use super::files::collect_paths;
 use super::{ParsedSite, language, users};
 
-/// A file with a secret that a site names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretFile {
     /// Its path, as it is written in the site.
     pub path: String,
-    /// The part of the site that needs it.
     pub of: SecretOwner,
 }
 
-/// A part of a site that has a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecretOwner {
     /// The account at a carrier.
     Trunk(TrunkName),
     /// A look-up, a copied table or a company's own system, by the name under which its secret is kept.
     LookUp(LookUpName),
-    /// A webhook.
     Webhook(WebhookName),
 }
 

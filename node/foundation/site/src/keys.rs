@@ -55,9 +55,7 @@ impl<S> NeedsLevel<S> {
 /// The key with the highest feature level in a site file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewestKey {
-    /// Its name.
     pub name: &'static str,
-    /// Its level.
     pub level: u32,
     /// File and line.
     pub place: String,
@@ -72,7 +70,6 @@ enum Value<S: 'static> {
     /// A whole number, multiplied by the second value.
     Number(RangeInclusive<u64>, u64, fn(&mut S) -> &mut dyn NumberField),
     Flag(fn(&mut S) -> &mut bool),
-    /// One word of several.
     Word(fn(&mut S) -> &mut dyn EnumField),
     /// The file of a sound, or a text that is spoken.
     Sound(fn(&mut S) -> &mut Option<BlobId>),
@@ -98,7 +95,6 @@ pub(super) type PublicKey = SiteKey<NatSpec>;
 /// Keys of sections that have no values of their own, such as `[[skill]]`.
 pub(super) type NameKey = SiteKey<()>;
 
-/// A field that holds a whole number, or none.
 pub(super) trait NumberField {
     fn set(&mut self, number: u64);
     fn get(&self) -> Option<u64>;
@@ -128,13 +124,10 @@ impl<N: NumberField + Default> NumberField for Option<N> {
     }
 }
 
-/// A field that holds one word of several, or none.
 pub(super) trait EnumField {
     /// The words that may be written, in the order documents list them.
     fn all(&self) -> Vec<&'static str>;
-    /// Takes the value for one of these words.
     fn set(&mut self, word: &str);
-    /// The word for its value.
     fn get(&self) -> Option<&'static str>;
 }
 
@@ -225,7 +218,6 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Apart)
     }
 
-    /// A whole number within `range`.
     pub(super) const fn number(
         name: &'static str,
         example: &'static str,
@@ -247,7 +239,6 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Number(range, 1_000, field))
     }
 
-    /// True or false.
     pub(super) const fn flag(
         name: &'static str,
         example: &'static str,
@@ -257,7 +248,6 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Flag(field))
     }
 
-    /// One of the words of an enum, such as a [`Strategy`].
     pub(super) const fn enumeration(
         name: &'static str,
         example: &'static str,
@@ -278,7 +268,6 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Sound(field))
     }
 
-    /// A text.
     pub(super) const fn text(
         name: &'static str,
         example: &'static str,
@@ -288,7 +277,6 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Text(read))
     }
 
-    /// A list of texts.
     pub(super) const fn texts(
         name: &'static str,
         example: &'static str,
@@ -315,13 +303,11 @@ impl<S> SiteKey<S> {
         self
     }
 
-    /// The section is refused without it.
     pub(super) const fn required(mut self) -> Self {
         self.needed = true;
         self
     }
 
-    /// It has no meaning without the key `other`.
     pub(super) const fn requires(mut self, other: &'static str) -> Self {
         self.needs = Some(other);
         self

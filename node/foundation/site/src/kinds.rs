@@ -156,7 +156,6 @@ pub(super) const KIND: &[KindKey] = &[
     .display_with(|kind| words::list(kind.fields.iter().map(format_field))),
 ];
 
-/// A title as people read it.
 pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
     display_text(text, "a title", limits::NAME_LETTERS_MAX)
 }
@@ -209,7 +208,6 @@ fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     Ok(words)
 }
 
-/// The words to choose from, if the form has some.
 fn choices_of(form: &FieldType) -> &[String] {
     if let FieldType::Choice(words) = form {
         words
@@ -293,7 +291,6 @@ impl SiteReader<'_> {
         Ok(resolved)
     }
 
-    /// Reads `[[field]]`, `[[kind]]` and `[[case]]`.
     pub(super) fn fields_and_kinds(
         &mut self,
         fields: Vec<Part<'_, '_>>,

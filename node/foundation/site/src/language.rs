@@ -63,7 +63,6 @@ impl PromptSetSource {
         }
     }
 
-    /// A mistake in one of its files.
     fn fault(&self, why: &PromptSetError) -> OperatorError {
         let PromptSetError { file, line, what } = why;
         let path = self.path.as_deref().unwrap_or("built-in language");
@@ -90,7 +89,6 @@ pub(super) fn built_in_prompt_sets() -> BTreeMap<String, Rc<PromptSetSource>> {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[language]]`.
     pub(super) fn language(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[LANGUAGE], self, &mut part)?;
         let (name, folder) = (part.required("name")?, part.required("words")?);

@@ -117,12 +117,10 @@ use self::mistakes::SiteErrors;
 
 use crate::naming::value_error;
 
-/// A site as read from its files.
 #[derive(Clone, Debug, Default)]
 pub struct ParsedSite {
     /// The validated site.
     pub site: Site,
-    /// Its text.
     pub text: String,
     /// Passwords named by CSV files.
     pub passwords: BTreeMap<Extension, String>,
@@ -136,7 +134,6 @@ pub struct ParsedSite {
     pub generated: BTreeSet<Extension>,
     /// Warnings about keys and table columns that are accepted but have no effect.
     pub ineffective: Vec<String>,
-    /// The key that needs the highest feature level.
     pub newest_key: Option<NewestKey>,
     /// Sound files by content.
     pub blobs: BTreeMap<BlobId, Vec<u8>>,

@@ -21,9 +21,7 @@ use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey, fill};
 use super::read::{Part, SiteReader, duplicate, invalid_value};
 use super::{describe, premium, range, words};
 
-/// The greatest limit of calls or minutes.
 const COUNT_MAX: u64 = 1_000_000_000;
-/// Digits of the beginning of a number at most.
 const BEGINNING_DIGITS_MAX: usize = 20;
 /// Digits of an amount of money before its point, and behind it.
 const AMOUNT_DIGITS: (usize, usize) = (9, 6);
@@ -412,7 +410,6 @@ pub(super) fn custom_rules(site: &Site) -> Vec<NumberRule> {
     all.filter(|rule| !usual.contains(rule)).cloned().collect()
 }
 
-/// The limits of all extensions, client companies and trunks.
 pub(super) fn all_limits(site: &Site) -> impl Iterator<Item = &LimitSpec> {
     let extensions = site.extensions.values().map(|spec| &spec.limits);
     let clients = site.clients.values().map(|spec| &spec.limits);
@@ -502,7 +499,6 @@ pub fn barring_reason(site: &Site, number: &str) -> &'static str {
     "it is barred"
 }
 
-/// Parts that limits need and this site lacks.
 pub(super) fn missing_prerequisites(site: &Site) -> Option<String> {
     let has_costs = all_limits(site).any(LimitSpec::limits_cost) && site.tariff.rates.is_empty();
     has_costs.then(|| {
@@ -582,7 +578,6 @@ fn digits(country: &str) -> (u8, u8) {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[rate]]`.
     pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RateSpec::default();
         fill(&[RATE], self, &mut part, &mut spec)?;

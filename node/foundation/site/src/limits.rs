@@ -8,19 +8,16 @@ pub const CAMPAIGNS_MAX: usize = 200;
 /// Campaigns up to which a scoped supervisor may create more, so that one client cannot exhaust the site's limit.
 pub const SCOPED_CAMPAIGNS_MAX: usize = 20;
 
-/// Kinds of record in a site; more are refused.
 pub const KINDS_MAX: usize = 100;
 
 /// Bytes of the name of a kind: ids that the exchange gives to records begin with it.
 pub const KIND_BYTES_MAX: usize = 48;
 
-/// Words to choose from in one field; more are refused.
 pub const FIELD_CHOICES_MAX: usize = 200;
 
 /// Letters of the question for a missing field; agents read it at a glance.
 pub const ASK_LETTERS_MAX: usize = 200;
 
-/// Bytes of a site file's text; larger ones are refused.
 pub const SITE_TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// Mistakes of a site file that are told at once; the others follow when these are corrected.
@@ -39,7 +36,6 @@ pub const STREAMS_MAX: usize = 100;
 /// `fields` or `parameters` of each. A bot's fields are stored with the call.
 pub const STREAM_VARIABLES_MAX: usize = 16;
 
-/// Steps of a flow; more are refused.
 pub const FLOW_STEPS_MAX: usize = 64;
 
 /// Places where the flows of a site may look something up; more are refused. Each may keep a connection
@@ -91,7 +87,6 @@ pub const RANGE_MAX: usize = 20_000;
 /// Queues, agents, numbers, trunks and routes of one site, each.
 pub const ENTRIES_MAX: usize = 20_000;
 
-/// Largest weight of such an entry.
 pub const WEIGHT_MAX: u32 = 1_000;
 
 /// Largest limit of calls per second for a trunk: the state stores the start times of the last
@@ -101,7 +96,6 @@ pub const TRUNK_CPS_MAX: u64 = 1_000;
 /// Longest time for which call records may be kept, days: a century.
 pub const RECORDS_DAYS_MAX: u64 = 36_500;
 
-/// Letters of the password of an account at a carrier; longer ones are refused.
 pub const ACCOUNT_PASSWORD_LETTERS_MAX: usize = 128;
 
 /// Size of an API key or token, as web servers limit a header; longer ones are refused.
@@ -110,7 +104,6 @@ pub const API_TOKEN_BYTES: usize = 8_192;
 /// TURN URIs of a site. Browsers allocate a relay at each for every call; more are refused.
 pub const TURN_URLS_MAX: usize = 8;
 
-/// Letters of a carrier's realm in a site file.
 pub const REALM_LETTERS_MAX: usize = 128;
 
 /// Length in ms of the announcement that an agent hears before being connected to the caller. A
@@ -120,10 +113,8 @@ pub const AGENT_ANNOUNCEMENT_MS_MAX: u64 = 10_000;
 /// Hosts of web pages that a site may name for browsers as phones.
 pub const ORIGINS_MAX: usize = 64;
 
-/// Tables that a site may have copied.
 pub const COPIES_MAX: usize = 16;
 
-/// Skills of one agent in a site file.
 pub const SKILLS_PER_AGENT_MAX: usize = 64;
 
 /// Spans of opening hours on one day; more are refused with their line.
@@ -144,7 +135,6 @@ pub const OUTCOMES_MAX: usize = 200;
 /// Levels of an outcome, with `/` between them.
 pub const OUTCOME_LEVELS_MAX: usize = 3;
 
-/// Steps of a script for agents; more are refused.
 pub const GUIDE_STEPS_MAX: usize = 100;
 
 /// Answers that lead on from one of its steps; more are refused.
@@ -162,19 +152,16 @@ pub const FAQ_BYTES_MAX: usize = 8 << 20;
 /// Bytes of the address of another program's page; a longer one is refused.
 pub const POP_BYTES_MAX: usize = 1_000;
 
-/// Client companies of a site; more are refused.
 pub const CLIENTS_MAX: usize = 1_000;
 
 /// Addresses that get one report by e-mail; more are refused.
 pub const REPORT_READERS_MAX: usize = 20;
 
-/// Prices that a client company may have; more are refused.
 pub const PRICES_MAX: usize = 100;
 
 /// Lines of an address or footer on a statement; more would crowd out the charges.
 pub const STATEMENT_LINES_MAX: usize = 10;
 
-/// Characters of such a line.
 pub const STATEMENT_LINE_LETTERS_MAX: usize = 200;
 
 /// Days for which call records have to be kept where statements are sent: the longest month, and the time in
@@ -191,7 +178,6 @@ pub const CLIENT_OBJECTS_MAX: [(&str, usize); 3] =
 /// Types of events that one of them may name; more are refused.
 pub const WEBHOOK_EVENTS_MAX: usize = 64;
 
-/// Bytes of such an address; a longer one is refused.
 pub const WEBHOOK_URL_BYTES: usize = 1_024;
 
 /// Companies' own systems with customers that a site may name; more are refused.
@@ -200,10 +186,8 @@ pub const CRMS_MAX: usize = 100;
 /// Bytes of each text in a folder of words; a larger one is refused. The rules are part of the site.
 pub const WORD_FILE_BYTES_MAX: usize = 64 << 10;
 
-/// Segments of customers in a site; more are refused.
 pub const CUSTOMER_SEGMENTS_MAX: usize = 50;
 
-/// Values of customers in a site; more are refused.
 pub const CUSTOMER_VALUES_MAX: usize = 30;
 
 /// Letters of an offer; agents read it at a glance.

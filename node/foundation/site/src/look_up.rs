@@ -208,7 +208,6 @@ pub(super) fn is_loopback(address: &str) -> bool {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[look_up]]`.
     pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = LookupSpec::default();
         fill(&[LOOK_UP], self, &mut part, &mut spec)?;
@@ -255,7 +254,6 @@ pub(super) mod tests {
     use super::super::{ParsedSite, read};
     use super::*;
 
-    /// The certificate of an authority.
     pub(crate) const AUTHORITY: &str = "-----BEGIN CERTIFICATE-----
 MIIBjjCCATWgAwIBAgIUTs5pSM1oyYT7L8xVLBVRuMMJp5wwCgYIKoZIzj0EAwIw
 HDEaMBgGA1UEAwwRQ29tcGFueSBhdXRob3JpdHkwIBcNMjYxMjI0MDgwMTQ0WhgP
@@ -286,7 +284,6 @@ steps = [
 ]
 "#;
 
-    /// A site with a look-up that has these lines.
     fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let files = [
             ("orders.secret", "geheim\n"),

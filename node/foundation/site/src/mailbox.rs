@@ -157,7 +157,6 @@ pub(super) fn names_of(part: &Part<'_, '_>) -> Vec<String> {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[mailbox]]`.
     pub(super) fn mailbox(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = MailboxSpec::for_owner(MailboxOwner::Extension(Extension::from("")));
         fill(&[MAILBOX], self, &mut part, &mut spec)?;

@@ -4,10 +4,8 @@ use strowger_platform::fault::{OperatorError, code};
 
 use crate::limits;
 
-/// The mistakes of a site file: one or more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SiteErrors {
-    /// The first one found.
     pub first: Box<OperatorError>,
     /// The others, in the order in which they were found.
     pub others: Vec<OperatorError>,
@@ -36,7 +34,6 @@ impl SiteErrors {
     }
 }
 
-/// The mistakes found while a site is read.
 #[derive(Debug, Default)]
 pub(super) struct ErrorCollector {
     faults: Vec<OperatorError>,
@@ -46,7 +43,6 @@ pub(super) struct ErrorCollector {
 }
 
 impl ErrorCollector {
-    /// True if there was no mistake so far.
     pub(super) fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }
@@ -76,7 +72,6 @@ impl ErrorCollector {
         }
     }
 
-    /// True if a section of one of these kinds has a mistake.
     pub(super) fn has_errors_in(&self, kinds: &[&str]) -> bool {
         let mut following = self.following.iter();
         following.any(|beginning| {

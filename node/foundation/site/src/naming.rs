@@ -90,7 +90,6 @@ pub(super) fn parse_value<T: FromStr>(
         .map_err(|_| invalid_value(text, wanted, "correct the value"))
 }
 
-/// The error for an invalid value at `place` in the site file.
 pub(super) fn value_error(
     what: impl Into<String>,
     next: impl Into<String>,

@@ -96,7 +96,6 @@ fn unclaimed_address(site: &Site, text: &Located<String>) -> Result<IpAddr, Oper
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[network]]`.
     pub(super) fn network(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = NetworkSpec::default();
         fill(&[NETWORK], self, &mut part, &mut spec)?;

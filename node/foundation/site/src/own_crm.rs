@@ -167,7 +167,6 @@ pub(super) const CRM: &[CrmKey] = &[
     .display_with(|crm| words::list(&crm.queues)),
 ];
 
-/// A company's own system in words.
 pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
     let card = spec.card.as_ref();
     let card = card.map(|card| format!("caller identification via lookup {card}"));
@@ -186,7 +185,6 @@ pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[crm]]`.
     pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = CrmSpec::default();
         fill(&[CRM], self, &mut part, &mut spec)?;
@@ -298,7 +296,6 @@ mod tests {
     use super::super::{ParsedSite, read};
     use super::*;
 
-    /// A site with a system that has these lines.
     fn site(lines: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\

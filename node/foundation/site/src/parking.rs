@@ -61,7 +61,6 @@ pub(super) const PARK: &[ParkKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[park]]`.
     pub(super) fn park(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ParkSpec::default();
         fill(&[PARK], self, &mut part, &mut spec)?;

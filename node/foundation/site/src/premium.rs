@@ -165,7 +165,6 @@ pub(super) fn plan_rules() -> &'static [NumberRule] {
     &RULES
 }
 
-/// The beginnings of short numbers at a premium in the country with this calling code.
 pub(super) fn short_code_prefixes(country: &str) -> &'static [&'static str] {
     let own = SERVICES.iter().find(|(code, _)| *code == country);
     own.map_or(&[], |(_, beginnings)| beginnings)

@@ -47,7 +47,6 @@ pub(super) const TENANT: &[GlobalKey] = &[
     .display_with(|site| words::list(&site.statement_footer)),
 ];
 
-/// Validates the lines of an address or footer.
 fn lines(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     let (most, longest) = (
         limits::STATEMENT_LINES_MAX,
@@ -132,7 +131,6 @@ pub(super) const CLIENT: &[ClientKey] = &[
     .display_with(|client| words::optional(client.agent_minute.map(format_amount))),
 ];
 
-/// The keys of a price in `price`.
 pub(super) const PRICE: &[PriceKey] = &[
     PriceKey::text(
         "per",
@@ -188,7 +186,6 @@ fn price_words(price: &PriceSpec) -> String {
 }
 
 impl SiteReader<'_> {
-    /// Reads `price` of a client company.
     fn prices(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<PriceSpec>, OperatorError> {
         let written = part.sections("price")?;
         if written.len() > limits::PRICES_MAX {

@@ -34,7 +34,6 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[privacy]`.
     pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut privacy = Privacy::default();
         fill(&[PRIVACY], self, &mut part, &mut privacy)?;

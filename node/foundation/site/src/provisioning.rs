@@ -84,7 +84,6 @@ pub(super) const PHONE_MODEL: &[NameKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[provisioning]`.
     pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut phones = Provisioning::default();
         fill(&[PROVISIONING], self, &mut part, &mut phones)?;
@@ -94,7 +93,6 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Reads `[[phone_model]]`.
     pub(super) fn phone_model(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         fill(&[PHONE_MODEL], self, &mut part, &mut ())?;
         let name = read_name(&mut part, "name")?;

@@ -67,7 +67,6 @@ fn address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAdd
 }
 
 impl SiteReader<'_> {
-    /// Reads `[public]`.
     pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut public = NatSpec::default();
         fill(&[PUBLIC], self, &mut part, &mut public)?;

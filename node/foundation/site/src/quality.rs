@@ -332,7 +332,6 @@ fn known<'k, T: Ord + From<String>>(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[scorecard]]`.
     pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut card = Scorecard::default();
         fill(&[SCORECARD], self, &mut part, &mut card)?;
@@ -382,7 +381,6 @@ impl SiteReader<'_> {
         Ok(text.value.clone())
     }
 
-    /// Reads `[[sampling]]`.
     pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut rule = SamplingRule::default();
         fill(&[SAMPLING], self, &mut part, &mut rule)?;

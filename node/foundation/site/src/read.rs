@@ -310,16 +310,13 @@ pub(super) const NUMBER: &[NumberKey] = &[
     super::carrier_cost::NUMBER,
 ];
 
-/// A site being read.
 pub(super) struct SiteReader<'a> {
     pub(super) attachments: &'a BTreeMap<String, Vec<u8>>,
     /// Folders of words, by language.
     pub(super) languages: BTreeMap<String, Rc<language::PromptSetSource>>,
     /// The kinds of values for which the words of a language are ready.
     pub(super) worded: Vec<(String, ValueKind)>,
-    /// Speaks the texts.
     pub(super) speaks: &'a dyn Synthesizer,
-    /// The voice that the site names.
     pub(super) voice: Option<String>,
     /// The sounds of texts spoken so far.
     pub(super) spoken: BTreeMap<SpeechId, BlobId>,

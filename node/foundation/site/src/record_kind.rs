@@ -4,7 +4,6 @@ use strowger_api as api;
 use strowger_model::crm::{FieldSpec, FieldType};
 use strowger_model::site::Site;
 
-/// A kind of record with its fields.
 pub fn kind(name: &str, title: &str, fields: &[FieldSpec]) -> api::Kind {
     let field = |field: &FieldSpec| {
         let mut shown = api::KindField {
@@ -31,7 +30,6 @@ pub fn kind(name: &str, title: &str, fields: &[FieldSpec]) -> api::Kind {
     }
 }
 
-/// The fields of customers, as those of a kind.
 pub fn customer_kind(site: &Site) -> api::Kind {
     kind("customer", "Customer", &site.records.customer_fields)
 }

@@ -117,7 +117,6 @@ pub(super) const REPORT: &[ReportKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[report]]`.
     pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = ReportSpec::default();
         fill(&[REPORT], self, &mut part, &mut spec)?;

@@ -81,7 +81,6 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[ring_group]]`.
     pub(super) fn ring_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RingGroupSpec::default();
         fill(&[RING_GROUP], self, &mut part, &mut spec)?;

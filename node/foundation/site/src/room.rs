@@ -13,7 +13,6 @@ use crate::limits;
 
 type RoomKey = SiteKey<RoomSpec>;
 
-/// Keys of a PIN.
 const PIN_LENGTH_MAX: usize = 12;
 
 pub(super) const ROOM: &[RoomKey] = &[
@@ -146,7 +145,6 @@ fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[room]]`.
     pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RoomSpec::default();
         fill(&[ROOM], self, &mut part, &mut spec)?;

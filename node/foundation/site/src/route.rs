@@ -83,7 +83,6 @@ pub(super) const ROUTE: &[RouteKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[route]]`.
     pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = RouteSpec::default();
         fill(&[ROUTE], self, &mut part, &mut spec)?;

@@ -60,7 +60,6 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[saved_report]]`.
     pub(super) fn saved_report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = SavedReportSpec::default();
         fill(&[SAVED_REPORT], self, &mut part, &mut spec)?;

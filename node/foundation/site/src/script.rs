@@ -137,7 +137,6 @@ pub(super) const FLOW: &[FlowKey] = &[
     attendant::FLOW_LANGUAGE,
 ];
 
-/// A step of a flow as it is written.
 #[derive(Clone, Debug, SmartDefault)]
 pub(super) struct FlowStepDraft {
     prompt: Option<Prompt>,
@@ -453,7 +452,6 @@ pub(super) const STEP: &[DraftKey] = &[
     ).since(1),
 ];
 
-/// A kind of step.
 struct Kind {
     /// The key that only this kind has.
     name: &'static str,
@@ -508,7 +506,6 @@ const KINDS: &[Kind] = &[
     kind("go", &[], &["otherwise"]),
 ];
 
-/// True if a step asks for digits.
 fn is_question(part: &Part<'_, '_>) -> bool {
     let is_written = |name: &str| part.key_location(name).is_some();
     let mut own = QUESTION.takes.iter();
@@ -655,7 +652,6 @@ fn any_digits(
     }
 }
 
-/// The least and the largest number of digits that a text names.
 pub(super) fn parse_digit_range(text: &Located<String>) -> Result<(usize, usize), OperatorError> {
     let (least, most) = text
         .value
@@ -743,7 +739,6 @@ pub(super) fn declared_scripts(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[menu]]`.
     pub(super) fn menu(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let name = read_name(&mut part, "name")?;
         let mut spec = MenuSpec::default();
@@ -754,7 +749,6 @@ impl SiteReader<'_> {
         known.map_or(Ok(()), |_| Err(duplicate("menu", &name)))
     }
 
-    /// Reads `[[flow]]`.
     pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let name = read_name(&mut part, "name")?;
         let mut spec = FlowSpec::default();
@@ -830,7 +824,6 @@ impl SiteReader<'_> {
         }
     }
 
-    /// Reads `steps` of a flow.
     fn flow_steps(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FlowStep>, OperatorError> {
         let flow = part.peek("name").unwrap_or_default();
         let fault = |what: String, next: &str, place: String| Err(value_error(what, next, place));

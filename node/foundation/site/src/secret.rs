@@ -20,7 +20,6 @@ use crate::limits;
 
 type SecretKey = SiteKey<SecureDtmfSpec>;
 
-/// Digits of a secret code.
 const CODE_LENGTH_MAX: usize = 12;
 
 /// The key that is looked up unless the site writes another one: the digits alone.
@@ -221,7 +220,6 @@ pub(super) struct StepCheck {
 }
 
 impl StepCheck {
-    /// The same as the core reads it.
     pub(super) fn read(self, part: &Part<'_, '_>) -> Result<SecureDtmfCheck, OperatorError> {
         let key = self.key.unwrap_or_else(|| USUAL_KEY.to_owned());
         let has_digits = placeholders(&key).any(|name| name == Some(DIGITS));
@@ -306,7 +304,6 @@ pub(super) fn require_secure_lookup(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[secret]]`.
     pub(super) fn secret(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = SecureDtmfSpec::default();
         fill(&[SECRET], self, &mut part, &mut spec)?;

@@ -10,13 +10,11 @@ use strowger_platform::fault::{OperatorError, code};
 pub struct Sheet<'s> {
     /// Its name, for messages.
     pub file: &'s str,
-    /// Its content.
     pub bytes: &'s [u8],
     /// If a client has converted it, the original numbers of the lines below the header.
     pub lines: &'s [u64],
 }
 
-/// Why a table was refused.
 #[derive(Debug)]
 pub struct InvalidSheet {
     /// The first error.
@@ -41,7 +39,6 @@ impl From<InvalidSheet> for OperatorError {
 }
 
 impl<'s> Sheet<'s> {
-    /// A file as the user saved it.
     pub fn new(file: &'s str, bytes: &'s [u8]) -> Self {
         Self {
             file,

@@ -295,7 +295,6 @@ fn endpoint(spec: &AccountSpec, part: &mut Part<'_, '_>) -> Result<String, Opera
     Ok(url.value)
 }
 
-/// The `text` of a flow's `sms` step.
 pub(super) fn flow_text(text: Located<String>) -> Result<String, OperatorError> {
     let fits = (1..=SMS_CHARACTERS).contains(&text.value.trim().chars().count());
     if fits && placeholders(&text.value).all(|name| name.is_some()) {
@@ -309,7 +308,6 @@ pub(super) fn flow_text(text: Located<String>) -> Result<String, OperatorError> 
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[sms]]`.
     pub(super) fn sms(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let (id, mut spec) = self.account(Medium::Sms, SMS, &mut part)?;
         check_keys(spec.sms.protocol, &mut part)?;
@@ -322,7 +320,6 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The SMS account with this name.
     pub(super) fn sms_named(&self, name: &Located<String>) -> Result<AccountId, OperatorError> {
         let known = self
             .read

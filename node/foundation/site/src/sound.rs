@@ -23,7 +23,6 @@ pub(super) fn check_total_size(others: usize, own: usize) -> Result<(), String> 
 }
 
 impl SiteReader<'_> {
-    /// A sound that may last at most `most_ms`.
     pub(super) fn short_audio(
         &mut self,
         path: &Located<String>,

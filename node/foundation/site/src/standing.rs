@@ -20,12 +20,10 @@ type TierKey = SiteKey<Tier>;
 type ValueKey = SiteKey<ValueSpec>;
 type SegmentKey = SiteKey<SegmentSpec>;
 
-/// The greatest weight of a tier.
 const WEIGHT_MAX: u64 = 1_000_000;
 /// Sections on which the names in formulas depend.
 const NAMING: [&str; 6] = ["field", "kind", "case", "tier", "client", "value"];
 
-/// A tier of customers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Tier {
     weight: i64,
@@ -266,7 +264,6 @@ impl SiteReader<'_> {
         faults.into_iter().next().map_or(Ok(formula), Err)
     }
 
-    /// Reads `[[tier]]`.
     pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut tier = Tier::default();
         fill(&[TIER], self, &mut part, &mut tier)?;
@@ -280,7 +277,6 @@ impl SiteReader<'_> {
         known.map_or(Ok(()), |_| Err(duplicate("tier", &name)))
     }
 
-    /// Reads `[[value]]`.
     pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut value = ValueSpec::default();
         fill(&[VALUE], self, &mut part, &mut value)?;
@@ -304,7 +300,6 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Reads `[[segment]]`.
     pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut segment = SegmentSpec::default();
         fill(&[SEGMENT], self, &mut part, &mut segment)?;
@@ -328,7 +323,6 @@ impl SiteReader<'_> {
     }
 }
 
-/// The tiers of a site, by their names.
 pub(super) fn tiers(site: &Site) -> BTreeMap<String, Tier> {
     let tier = |(name, weight): (&String, &i64)| {
         let spec = site.tier_spec(Some(name.as_str()));

@@ -230,14 +230,12 @@ fn insert(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[bot]]`.
     pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = StreamSpec::default();
         fill(BOT, self, &mut part, &mut spec)?;
         insert(&mut self.read.site.bots, "bot", spec, part)
     }
 
-    /// Reads `[[stream]]`.
     pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = StreamSpec::default();
         fill(STREAM, self, &mut part, &mut spec)?;

@@ -6,20 +6,15 @@ use strowger_model::site::ClientSpec;
 use super::keys::{ExtensionKey, GlobalKey, QueueKey, SiteKey, TrunkKey};
 use super::{carrier, carrier_cost, centre, client, limit, price, read, secure, treatment, trunk};
 
-/// `[tenant]`.
 pub(super) const TENANT: &[&[GlobalKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
 
-/// `[[extension]]`.
 pub(super) const EXTENSION: &[&[ExtensionKey]] = &[read::EXTENSION, limit::EXTENSION];
 
-/// `[[queue]]`.
 pub(super) const QUEUE: &[&[QueueKey]] = &[centre::QUEUE, treatment::TREATMENT];
 
-/// `[[client]]`.
 pub(super) const CLIENT: &[&[SiteKey<ClientSpec>]] =
     &[client::CLIENT, price::CLIENT, limit::CLIENT];
 
-/// `[[trunk]]`.
 pub(super) const TRUNK: &[&[TrunkKey]] = &[
     trunk::TRUNK,
     carrier::ACCOUNT,

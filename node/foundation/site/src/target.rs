@@ -8,7 +8,6 @@ use strowger_platform::toml_reader::Located;
 use super::read::{SiteReader, check_reference};
 
 impl SiteReader<'_> {
-    /// The target of a number, menu or flow.
     pub(super) fn target(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         match text.value.split_once(':') {
             Some(("queue", name)) => Ok(Target::Queue(self.queue_named(name, &text.place)?)),

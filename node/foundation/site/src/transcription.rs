@@ -208,7 +208,6 @@ fn queues(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[transcription]]`.
     pub(super) fn transcription(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TranscriptionSpec::default();
         fill(&[TRANSCRIPTION], self, &mut part, &mut spec)?;

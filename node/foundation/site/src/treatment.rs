@@ -215,7 +215,6 @@ pub(super) const TREATMENT: &[QueueKey] = &[
     .requires("callback_key"),
 ];
 
-/// The callback rule of a queue.
 fn callback(queue: &mut QueueSpec) -> &mut Callback {
     let usual = || Callback::with_defaults(DtmfDigit::default());
     queue.treatment.callback.get_or_insert_with(usual)
@@ -304,7 +303,6 @@ impl SiteReader<'_> {
     }
 }
 
-/// The digit that a text names.
 pub(super) fn parse_dtmf(text: &Located<String>) -> Result<DtmfDigit, OperatorError> {
     let mut chars = text.value.chars();
     let key = chars.next().and_then(DtmfDigit::parse);

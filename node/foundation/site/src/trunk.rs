@@ -147,7 +147,6 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[trunk]]`.
     pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TrunkSpec::default();
         fill(tables::TRUNK, self, &mut part, &mut spec)?;

@@ -16,7 +16,6 @@ use super::sheet::Sheet;
 use super::words;
 use crate::limits;
 
-/// The name of an extension as a key of the site file.
 pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
     "name",
     "\"Anna Meyer\"",
@@ -31,7 +30,6 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
 .since(1)
 .display_with(|extension| words::optional(extension.name.as_ref()));
 
-/// The number that an extension shows outside, as a key of the site file.
 pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
     "caller_id",
     "\"+4930123450\"",
@@ -99,7 +97,6 @@ pub(super) fn record_rule(user: &User) -> Option<RecordRule> {
         .find(|rule| user.record == Some(rule.as_str()))
 }
 
-/// The voicemail box that a row describes.
 pub(super) fn mailbox(user: &User) -> MailboxSpec {
     let owner = MailboxOwner::Extension(Extension::from(user.extension.as_str()));
     MailboxSpec {

@@ -25,7 +25,6 @@ pub fn find_script(site: &Site, name: &str) -> Option<Script> {
 /// Heard while something is looked up.
 const SILENCE: &str = "silence";
 
-/// Something that is looked up for a caller.
 #[derive(Clone, Debug)]
 pub enum SimulatedLookup {
     /// By a step of a flow.
@@ -34,13 +33,10 @@ pub enum SimulatedLookup {
     Secret(SecretCheckRequest),
 }
 
-/// Answers what is looked up for a caller.
 pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> MenuAnswer;
 
-/// A caller who is only thought of.
 #[derive(Clone, Debug, Default)]
 pub struct SimulatedCaller {
-    /// The number, if it is known.
     pub number: Option<String>,
     /// The keys that the caller presses, and nothing more behind them. A comma stands for a pause.
     pub keys: String,
@@ -55,7 +51,6 @@ pub struct SimulatedCaller {
 /// The values that [`bot_result`] accepts.
 pub const BOT_RESULTS: &str = "use completed, failed, or a handover destination such as queue:main";
 
-/// Parses the mock result of a bot step.
 pub fn bot_result(text: &str) -> Option<BotStatus> {
     let is_destination = text.contains(':') || ["hang_up", "back"].contains(&text);
     match text {

@@ -12,7 +12,6 @@ use strowger_model::site::{CallerId, DialFormat, RouteSpec, Site, TrunkSpec};
 
 use super::{describe, limit, range, slips};
 
-/// Warnings about a site, each a sentence for people.
 pub fn warnings(site: &Site) -> Vec<String> {
     let mut found: Vec<String> = unreachable(site).into_iter().collect();
     found.extend(helpless(site));

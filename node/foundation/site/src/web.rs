@@ -108,7 +108,6 @@ fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[web]`.
     pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut web = Web::default();
         fill(&[WEB], self, &mut part, &mut web)?;
@@ -116,7 +115,6 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Reads `[[turn]]`.
     pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = TurnSpec::default();
         fill(&[TURN], self, &mut part, &mut spec)?;

@@ -145,7 +145,6 @@ fn check_kind(text: &Located<String>) -> Result<(), OperatorError> {
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[webhook]]`.
     pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut spec = WebhookSpec::default();
         fill(&[WEBHOOK], self, &mut part, &mut spec)?;

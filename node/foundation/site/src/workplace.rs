@@ -96,7 +96,6 @@ fn step_words(step: &AgentScriptStep) -> String {
     format!("{} {}", step.id, words::short_hash(&format!("{step:?}")))
 }
 
-/// The keys of a step of such a script.
 pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
     GuideStepKey::manual("id", "\"hello\"", "step ID, unique within the script")
         .since(1)
@@ -133,7 +132,6 @@ pub(super) const GUIDE_STEP: &[GuideStepKey] = &[
     .since(1),
 ];
 
-/// The keys of an answer of such a step.
 const GUIDE_CHOICE: &[GuideChoiceKey] = &[
     GuideChoiceKey::manual("label", "\"no\"", "choice label")
         .since(1)
@@ -190,7 +188,6 @@ pub(super) const RULE: QueueKey = QueueKey::text(
 .since(1)
 .display_with(|queue| queue.outcome.as_str().to_owned());
 
-/// The script of a queue.
 pub(super) const SCRIPT: QueueKey = QueueKey::text(
     "script",
     "\"order\"",
@@ -254,7 +251,6 @@ impl SiteReader<'_> {
         Ok(text.value)
     }
 
-    /// Reads `[[outcome]]`.
     pub(super) fn outcome(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[OUTCOME], self, &mut part)?;
         let name = read_label(&mut part, "name")?;
@@ -311,7 +307,6 @@ impl SiteReader<'_> {
         )
     }
 
-    /// Reads `[[script]]`.
     pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let mut guide = AgentScriptSpec::default();
         fill(&[GUIDE], self, &mut part, &mut guide)?;
@@ -379,7 +374,6 @@ impl SiteReader<'_> {
         Ok(choices)
     }
 
-    /// Reads `[[faq]]`.
     pub(super) fn faq(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[FAQ], self, &mut part)?;
         let file = part.required("file")?;
@@ -417,7 +411,6 @@ impl SiteReader<'_> {
         )
     }
 
-    /// Reads `[[city]]`.
     pub(super) fn city(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         check(&[CITY], self, &mut part)?;
         let prefix = part.required("prefix")?;

@@ -102,7 +102,6 @@ pub(crate) struct Quota<K> {
     used: Mutex<BTreeMap<K, usize>>,
 }
 
-/// Released when dropped.
 pub(crate) struct Slot<K: Ord> {
     quota: Arc<Quota<K>>,
     key: K,

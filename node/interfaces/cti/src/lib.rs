@@ -35,9 +35,7 @@ pub type Handler<I, O> =
 
 /// The REST handlers behind CTI requests.
 pub struct Handlers {
-    /// Executes a command.
     pub command: Handler<api::Command, api::CommandOutcome>,
-    /// Lends an agent to a queue.
     pub start_loan: Handler<api::NewLoan, ()>,
     /// Ends the loan of a queue and agent.
     pub end_loan: Handler<(String, String), ()>,

@@ -30,7 +30,6 @@ pub const SHARED_SELECTIONS: usize = 16;
 /// Shorter than the five seconds between RTCP reports, so that none is missed.
 pub const RTCP_POLL: Duration = Duration::from_secs(2);
 
-/// The duration of a CSTA application session that requests none.
 pub const CSTA_SESSION_DEFAULT_S: u64 = 180;
 /// A longer requested duration is reduced to this.
 pub const CSTA_SESSION_MAX_S: u64 = 7_200;

@@ -7,7 +7,6 @@ use strowger_model::ids::LegId;
 
 use crate::{Cti, limits};
 
-/// A leg's new reports.
 #[derive(Clone, Copy)]
 pub(crate) struct Reports {
     pub(crate) sent: Option<RtcpReport>,

@@ -129,7 +129,6 @@ impl Session {
         Ok(bearer)
     }
 
-    /// True if the extension exists and is in scope.
     pub(crate) fn can_see_extension(&self, number: &str) -> bool {
         let Ok(bearer) = self.principal() else {
             return false;

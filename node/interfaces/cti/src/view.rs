@@ -32,13 +32,10 @@ pub struct Batch {
 /// What one log entry changed for an audience.
 #[derive(Default)]
 pub struct Update {
-    /// The time of the entry.
     pub at: TimeMs,
     /// Calls. A leg that moves ends in one and is live in another, with the same id.
     pub calls: Vec<Change<Call>>,
-    /// Agents.
     pub agents: Vec<Change<Agent>>,
-    /// Extensions.
     pub extensions: Vec<(Extension, Presence)>,
     /// The headers of AMI user events.
     pub(crate) user_events: Vec<Vec<(String, String)>>,
@@ -52,24 +49,19 @@ pub struct Update {
 pub struct Change<T> {
     /// `None` if it is new, or has come into scope.
     pub before: Option<Arc<T>>,
-    /// The new state.
     pub after: Arc<T>,
 }
 
-/// A call.
 #[derive(Clone)]
 pub struct Call {
-    /// Its id.
     pub id: CallId,
     /// Its row, for the structure only: numbers and variables in it are not masked.
     pub row: Arc<CallRow>,
     /// Its legs, including ended ones, without monitoring supervisors.
     pub legs: Vec<Leg>,
-    /// The dialled number.
     pub dialled: String,
     /// The target of the last transfer.
     pub transferred_to: String,
-    /// Call data.
     pub variables: Variables,
     /// The queue in which it waits.
     pub queue: Option<QueueName>,
@@ -77,26 +69,19 @@ pub struct Call {
     pub position: u64,
     /// The first position that this node saw.
     pub first_position: u64,
-    /// The number of callers in that queue.
     pub queue_length: u64,
     /// It has ended or left the scope; no change follows.
     pub is_over: bool,
 }
 
-/// A leg and its party.
 #[derive(Clone)]
 pub struct Leg {
-    /// Its id.
     pub id: LegId,
     /// The id that an AMI client chose for the first leg of its call.
     pub assigned_id: Option<String>,
-    /// The party's number.
     pub number: String,
-    /// The party's name, or empty.
     pub name: String,
-    /// The party's extension.
     pub extension: Option<Extension>,
-    /// The party's trunk.
     pub trunk: Option<TrunkName>,
     /// The agent to whom a queue offered the call.
     pub agent: Option<AgentId>,
@@ -104,28 +89,21 @@ pub struct Leg {
     pub member: MemberLabels,
     /// We called the party.
     pub is_outgoing: bool,
-    /// When it began.
     pub started_at: TimeMs,
-    /// It was answered.
     pub is_answered: bool,
     /// The party holds the others.
     pub is_held: bool,
-    /// Why it ended.
     pub ended: Option<Cause>,
 }
 
-/// An agent.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Agent {
     /// The id in the site file.
     pub id: AgentId,
     /// The display name, or empty.
     pub name: String,
-    /// The current extension.
     pub extension: Option<Extension>,
-    /// True from sign-in to sign-out.
     pub signed_in: bool,
-    /// The state.
     pub state: AgentState,
     /// The not-ready reason, which may wait for the end of a call.
     pub paused: Option<String>,
@@ -137,28 +115,21 @@ pub struct Agent {
     pub wrap_ms: u64,
     /// Calls answered since sign-in.
     pub calls: u64,
-    /// The time of sign-in.
     pub signed_in_at: Option<TimeMs>,
     /// The end of the last call.
     pub last_call_at: Option<TimeMs>,
-    /// The start of the current pause.
     pub paused_at: Option<TimeMs>,
 }
 
-/// The state of an extension.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     /// No phone is registered.
     Unavailable,
-    /// No call.
     Idle,
     /// No call, and DND is on.
     Dnd,
-    /// A call rings.
     Ringing,
-    /// On a call.
     InUse,
-    /// On a call, while another rings.
     InUseRinging,
 }
 
@@ -239,7 +210,6 @@ impl Call {
         call
     }
 
-    /// The call without what a reader may not see.
     pub(crate) fn masked(self: &Arc<Self>, scope: &AccessScope, mask: &Mask) -> Arc<Self> {
         let withheld = scope.withheld_in_call(&self.row);
         if mask.shows_numbers()
@@ -325,7 +295,6 @@ impl Leg {
         }
     }
 
-    /// True until it has ended.
     pub fn is_live(&self) -> bool {
         self.ended.is_none()
     }

@@ -21,10 +21,8 @@ pub const CUSTOMERS_TRY_TIME: Duration = Duration::from_secs(2);
 /// Customers whom one answer to a trial names.
 pub const CUSTOMERS_NAMED: usize = 100;
 
-/// Rows of one upload of customers; more are refused.
 pub const IMPORT_UPLOAD_ROWS: usize = 1_000;
 
-/// Bytes of one upload of customers.
 pub const IMPORT_BYTES_MAX: usize = 16 << 20;
 
 /// A call that is promised for now is due so much later, ms: long enough for the commit on a busy machine.
@@ -83,7 +81,6 @@ pub const CHECKED_WHOLE_MAX: usize = 2_000;
 /// Broken invariants shown at most.
 pub const BREACHES_SHOWN_MAX: usize = 16;
 
-/// Characters of a chat visitor's message.
 pub const CHAT_TEXT_CHARS: usize = 4_000;
 
 /// A visitor's frame: the longest message, with every character escaped.
@@ -122,7 +119,6 @@ pub const CHAT_RESUME_MS: u64 = 7 * 86_400_000;
 /// Callback requests per client address and node, so that one visitor cannot quickly use up the daily limit.
 pub const CHAT_CALLBACKS_PER_HOUR: u32 = 3;
 
-/// Event readers at once; further ones are refused.
 pub const EVENT_READERS_MAX: usize = 256;
 
 /// Event readers at once with the same token, unless it is an administrator's.
@@ -184,13 +180,11 @@ pub const FAQ_FOUND_MAX: usize = 50;
 /// One answer looks for so long for customers whom a formula picks. The next request goes on.
 pub const TRY_TIME: Duration = Duration::from_secs(2);
 
-/// Bytes of a lead list's name.
 pub const LIST_NAME_BYTES: usize = 100;
 
 /// Bytes of a heading in a lead list, and of an entry in a recycle request.
 pub const LIST_HEADING_BYTES: usize = 256;
 
-/// Entries of a recycle request.
 pub const RECYCLE_ENTRIES: usize = 100;
 
 /// Bytes of lead text in one command, so that it fits a log entry.

@@ -17,22 +17,15 @@ use strowger_model::statistics::tally::{WAIT_CLASSES, wait_bucket_bound_ms};
 use strowger_platform::lookup::LookupCounts;
 use strowger_platform::memory::Memory;
 
-/// The values that the metrics show.
 #[derive(Debug)]
 pub struct MetricsSnapshot<'a> {
     /// Totals of the queues.
     pub figures: &'a [api::CallStats],
-    /// Trunks.
     pub trunks: &'a [api::Trunk],
-    /// Alarms in force.
     pub alarms: &'a [api::Alarm],
-    /// Restarts of supervised tasks, by name.
     pub task_restarts: &'a [(String, u64)],
-    /// Nodes by state.
     pub nodes: &'a BTreeMap<&'static str, u64>,
-    /// Whether this node leads.
     pub leads: bool,
-    /// Bytes free on the disk of this node's data.
     pub disk_free: Option<u64>,
     /// Expiry of the active CA in ms since 1970, if it has one.
     pub ca_expires_ms: Option<u64>,
@@ -40,7 +33,6 @@ pub struct MetricsSnapshot<'a> {
     pub cases: &'a [CaseSumRow],
     /// Live calls.
     pub calls: u64,
-    /// Registered contacts.
     pub registrations: u64,
     /// Agreement and storage.
     pub cluster: &'a ClusterStats,
@@ -78,11 +70,9 @@ pub struct MetricsSnapshot<'a> {
     pub look_ups: &'a [LookupCounts],
     /// Requests refused since the node started because their token does not permit them, by token.
     pub forbidden: &'a BTreeMap<String, u64>,
-    /// Event readers connected here.
     pub event_readers: u64,
     /// Checks of the state that found an invariant broken.
     pub breaches: u64,
-    /// Memory of this process.
     pub memory: Memory,
 }
 
@@ -571,7 +561,6 @@ fn seconds(ms: u64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// Appends the lag of continuous backup.
 pub fn append_backup_lag(out: &mut String, lag_ms: u64) {
     let name = "strowger_backup_lag_seconds";
     let help = "Upper bound of the age of changes that continuous backup has not archived.";

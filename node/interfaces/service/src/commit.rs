@@ -98,7 +98,6 @@ pub async fn wait_stored<T: Send + 'static>(
     }
 }
 
-/// The error if a command has another reply than it can have.
 pub fn unexpected_reply(reply: &Reply) -> ApiError {
     let what = format!("unexpected reply {reply:?}");
     ApiError::new(code::START, what, "check this node's log")
@@ -111,13 +110,11 @@ pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
     noted.map(drop)
 }
 
-/// The error if a change may or may not have been committed.
 pub fn outcome_unknown() -> ApiError {
     let what = "the change was submitted, but its result is not known yet";
     ApiError::new(code::OUTCOME_UNKNOWN, what, "check the current state")
 }
 
-/// The fault when a part of this node has failed.
 pub fn internal_error(error: &dyn std::fmt::Display) -> OperatorError {
     OperatorError::new(code::START, error.to_string(), "check this node's log")
 }

@@ -35,12 +35,10 @@ impl From<CopyError> for ApiError {
 }
 
 impl ApiError {
-    /// An error whose HTTP status follows from its code.
     pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
         Self(OperatorError::new(code, what, next))
     }
 
-    /// There is nothing of this name.
     pub fn not_found(what: impl std::fmt::Display) -> Self {
         let next = "check the name or id against the list, or try another node";
         Self::new(code::NOT_FOUND, format!("no such {what}"), next)
@@ -63,12 +61,10 @@ impl ApiError {
         Self::new(code::NOT_FOUND, format!("no such {kind} {name}"), next)
     }
 
-    /// The request makes no sense.
     pub fn bad_request(what: impl Into<String>, next: &str) -> Self {
         Self::new(code::BAD_REQUEST, what, next)
     }
 
-    /// The exchange refused.
     pub fn from_rejection(refusal: &Rejection) -> Self {
         let mut refused = Self::with_stored_text(refusal);
         refused.0.what = strowger_api::reword(&refused.0.what);
@@ -133,7 +129,6 @@ impl ApiError {
         }
     }
 
-    /// No majority can be reached.
     pub fn no_quorum() -> Self {
         let what = "no quorum: changes are rejected";
         Self::new(
@@ -238,7 +233,6 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     }
 }
 
-/// Ends a request that takes too long with an error.
 pub async fn enforce_timeout(request: Request, next: Next) -> Response {
     match tokio::time::timeout(limits::REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
@@ -265,12 +259,10 @@ pub async fn rejection_to_json(response: Response) -> Response {
     (status, error).into_response()
 }
 
-/// The path does not exist.
 pub async fn no_such_path(uri: Uri) -> ApiError {
     ApiError::not_found(format!("path {}", uri.path()))
 }
 
-/// The path exists, but not with this method.
 pub async fn no_such_method(method: Method, OriginalUri(uri): OriginalUri) -> Response {
     let what = format!("method {method} is not allowed on {}", uri.path());
     let refused = ApiError::bad_request(what, "see /v1/openapi.json");

@@ -73,7 +73,6 @@ pub trait NodeFacade: Send + Sync + 'static {
     fn import_leads(&self) -> ImportLeads;
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
-    /// RTP port pairs in use.
     fn rtp_ports_in_use(&self) -> u64;
     /// RTP packets that the kernel has relayed since start.
     fn rtp_in_kernel(&self) -> u64 {
@@ -87,11 +86,9 @@ pub trait NodeFacade: Send + Sync + 'static {
     fn rtp_transcoded(&self) -> u64 {
         0
     }
-    /// The actors of this node.
     fn actors(&self) -> Option<&Arc<ActorHost>> {
         None
     }
-    /// Live call actors.
     fn call_actors(&self) -> u64;
     /// Tasks of signalling and calls. Those of requests run elsewhere and are not counted here.
     fn tasks(&self) -> u64 {
@@ -120,7 +117,6 @@ pub trait NodeFacade: Send + Sync + 'static {
         None
     }
 
-    /// Speaks texts.
     fn tts(&self) -> Arc<TtsEngine>;
 
     /// True while the disks of this node and of a majority have room for new work.
@@ -205,11 +201,8 @@ pub trait NodeFacade: Send + Sync + 'static {
 
 /// Shared by all requests.
 pub struct NodeContext {
-    /// Agreement and storage.
     pub cluster: Cluster,
-    /// Proposes commands.
     pub commands: CommandClient,
-    /// The replicated state.
     pub state: SharedState,
     /// The reporting database and search index.
     pub analytics: Arc<Analytics>,
@@ -219,9 +212,7 @@ pub struct NodeContext {
     pub blobs: Arc<Blobs>,
     /// The content of attachments.
     pub attachments: Attachments,
-    /// The rest of the node.
     pub gauges: Arc<dyn NodeFacade>,
-    /// The conditions of this node.
     pub conditions: NodeAlarms,
     /// The certificates that this node serves.
     pub certificates: Certificates,
@@ -241,7 +232,6 @@ pub struct NodeContext {
     pub imports: tokio::sync::Semaphore,
     /// Limits concurrent SQL queries.
     pub query_slots: crate::statistics::sql::QuerySlots,
-    /// The readers of events that are connected.
     pub readers: crate::operations::event_readers::EventSubscribers,
     /// The newest events, shared by those streams.
     pub event_tail: crate::operations::event_readers::EventTail,
@@ -255,7 +245,6 @@ pub struct NodeContext {
     pub forbidden: crate::security::principal::ForbiddenCounts,
     /// How many commands each token may still give.
     pub allowance: crate::security::rate_limit::TokenRateLimiter,
-    /// The limits of web chat visitors.
     pub chat: crate::conversation::chat_limits::ChatLimits,
     /// Who is connected or typing in web chat.
     pub presence: crate::conversation::presence::Presence,
@@ -275,15 +264,11 @@ pub struct NodeContext {
     pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
     pub newcomers: crate::operations::open_alarms::UnstartedNodes,
-    /// When a majority was reached last.
     pub reached: crate::cluster::quorum::LastQuorum,
-    /// The last sign of life of signalling and calls.
     pub sign_of_life: crate::cluster::liveness::SignallingLiveness,
     /// The counts of the past that the board needs.
     pub recent: RollingStats,
-    /// The boards made last.
     pub boards: crate::acd::board_cache::BoardCache,
-    /// The usual questions of the site.
     pub questions: crate::desktop::faq_cache::FaqCache,
     /// The archive of recordings, if the node file has one.
     pub archive: OnceLock<Arc<Archive>>,

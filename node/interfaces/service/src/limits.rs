@@ -82,7 +82,6 @@ pub const DIRECTORY_ENTRIES: usize = 50;
 /// Age of the oldest call in an agent's history. CDRs have no index by agent, so this bounds the scan.
 pub const DESK_HISTORY_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Calls on one page of an agent's history.
 pub const DESK_HISTORY_PAGE: usize = 30;
 
 /// Call records read for one page of a search, whether they meet its conditions or not: some
@@ -103,7 +102,6 @@ pub const LISTENER_NOTED_MS: u64 = 3_600_000;
 /// Listeners remembered for that. Beyond it, some are noted again.
 pub const LISTENERS_NOTED: usize = 4_096;
 
-/// How long a link to a recording works, ms.
 pub const RECORDING_LINK_MS: u64 = 3_600_000;
 
 /// Entries a node may be behind the leader and still call itself ready.

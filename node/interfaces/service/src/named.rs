@@ -4,7 +4,6 @@ use axum::Json;
 
 use crate::error::ApiError;
 
-/// A JSON response, or an error.
 pub type JsonResult<T> = Result<Json<T>, ApiError>;
 
 /// The thing of this name in a list of its kind, where `key` says what each is called.

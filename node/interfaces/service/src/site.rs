@@ -18,7 +18,6 @@ impl NodeContext {
         row.ok_or_else(|| ApiError::not_found("site configuration; apply a site file first"))
     }
 
-    /// The active site.
     pub fn site(&self) -> Result<Arc<Site>, ApiError> {
         Ok(Arc::clone(&self.site_row()?.site))
     }
@@ -40,19 +39,16 @@ impl NodeContext {
         strowger_analytics::statistics::tenant_zone(&self.state.read(), &tenant)
     }
 
-    /// True if a feature level is active.
     pub fn has_level(&self, level: u32) -> bool {
         self.state.read().has_level(level)
     }
 
-    /// Refuses a feature whose level is not active.
     pub fn require_level(&self, level: u32, feature: &str) -> Result<(), ApiError> {
         let is_active = self.has_level(level).then_some(());
         is_active.ok_or_else(|| inactive_level(feature, level).into())
     }
 }
 
-/// The error for a feature whose level is not active.
 pub fn inactive_level(key: &str, level: u32) -> OperatorError {
     let what = format!("{key} requires feature level {level}, which is not active yet");
     OperatorError::new(code::REFUSED, what, "upgrade all nodes first")

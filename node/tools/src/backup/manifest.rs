@@ -12,18 +12,15 @@ use strowger_platform::fault::{OperatorError, code};
 /// Version of the backup format that this program writes. It reads no newer one.
 pub const FORMAT: u32 = 1;
 
-/// Name of the manifest in the folder of a backup.
 const NAME: &str = "manifest.json";
 
 /// Bytes of a manifest; larger ones are refused unread.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// A file of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileHash {
     /// Path under the folder.
     pub path: String,
-    /// Length.
     pub bytes: u64,
     /// BLAKE3 of its content, hexadecimal.
     pub blake3: String,
@@ -32,11 +29,9 @@ pub struct FileHash {
 /// The contents of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// Version of the format.
     pub format: u32,
     /// Id of the cluster.
     pub cluster: String,
-    /// Name of that cluster.
     pub name: String,
     /// The node that the backup was taken from.
     pub node: u64,
@@ -44,15 +39,12 @@ pub struct Manifest {
     pub taken: CopyPosition,
     /// Hash of the state as of that entry.
     pub state_hash: String,
-    /// Feature level in force.
     pub feature_level: u32,
     /// Program version of the node.
     pub version: String,
     /// When the backup was started, RFC 3339.
     pub taken_at: String,
-    /// Rows in it.
     pub rows: u64,
-    /// Its files.
     pub files: Vec<FileHash>,
 }
 
@@ -188,7 +180,6 @@ impl Manifest {
 }
 
 impl FileHash {
-    /// Hashes the file `path` under `folder`.
     pub(crate) fn compute(folder: &Path, path: &str) -> std::io::Result<Self> {
         let mut hasher = blake3::Hasher::new();
         hasher.update_reader(File::open(folder.join(path))?)?;

@@ -16,7 +16,6 @@ const FORM: &[u8] = b"0000-00-00T000000Z";
 /// The same, as it is written and read.
 const NAME: &str = "%Y-%m-%dT%H%M%SZ";
 
-/// The place of a backup that is taken at this time.
 pub fn backup_path(folder: &Path, now: Timestamp) -> PathBuf {
     folder.join(now.strftime(NAME).to_string())
 }

@@ -61,7 +61,6 @@ pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
     runtime::run(take_and_prune(options))
 }
 
-/// Where a backup comes from.
 enum Source<'a> {
     Running(&'a NodeConfig),
     Stopped(&'a Path, RawStore),
@@ -377,7 +376,6 @@ async fn receive(
 /// The folders in a backup: the sound files of the site, and the messages in mailboxes.
 const PARTS: [&str; 2] = ["blobs", "messages"];
 
-/// A file being written, with its hash.
 pub(crate) struct HashingWriter {
     path: String,
     file: File,
@@ -412,7 +410,6 @@ impl HashingWriter {
     }
 }
 
-/// The place of the next bytes.
 pub(crate) enum WriteTarget {
     /// None are expected.
     Nothing,
@@ -429,7 +426,6 @@ pub(crate) struct BackupFiles<'f> {
     folder: &'f Path,
     pub(crate) whole: Vec<FileHash>,
     pub(crate) next: WriteTarget,
-    /// Messages for which there was no room.
     pub(crate) roomless: u64,
 }
 

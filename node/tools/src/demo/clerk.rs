@@ -55,7 +55,6 @@ impl Words {
         }
     }
 
-    /// The case is settled.
     fn settled(case: &str) -> Self {
         let note = "Appliance working again; customer satisfied";
         Self {

@@ -87,7 +87,6 @@ const LAST_NAMES: [&str; 30] = [
 /// Something that the company sells.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Product {
-    /// Its id.
     pub id: &'static str,
     model: &'static str,
     warranty_months: u32,
@@ -142,7 +141,6 @@ pub(super) static PRODUCTS: [Product; 6] = [
     },
 ];
 
-/// The company with everything that it keeps about its customers.
 #[derive(Debug, Default)]
 pub(super) struct Company {
     customers: Vec<CustomerLine>,
@@ -170,7 +168,6 @@ fn before(today: Date, days: i64) -> String {
 }
 
 impl Company {
-    /// The company as it is today.
     pub(super) fn generate() -> Self {
         Self::of(Timestamp::now().to_zoned(TimeZone::UTC).date())
     }
@@ -321,20 +318,17 @@ impl Company {
         self.repairs.push(record(id, Some(customer), &fields));
     }
 
-    /// The numbers of all customers.
     pub(super) fn numbers(&self) -> Vec<String> {
         let customers = self.customers.iter();
         customers.flat_map(|one| one.numbers.clone()).collect()
     }
 
-    /// The ids of some customers, who are far apart in the list.
     pub(super) fn sample_customer_ids(&self, count: usize) -> Vec<String> {
         let every = (self.customers.len() / count.max(1)).max(1);
         let customers = self.customers.iter().skip(every - 1).step_by(every);
         customers.take(count).map(|one| one.id.clone()).collect()
     }
 
-    /// The number of a customer.
     pub(super) fn number_of(&self, customer: &str) -> Option<String> {
         let mut customers = self.customers.iter();
         let customer = customers.find(|one| one.id == customer)?;
@@ -350,7 +344,6 @@ impl Company {
         Some(&customer.id)
     }
 
-    /// A product that a customer has bought.
     pub(super) fn product_of(&self, customer: &str) -> &'static Product {
         self.owned.get(customer).copied().unwrap_or(&PRODUCTS[0])
     }

@@ -71,19 +71,16 @@ impl Exchange {
         Ok(exchange)
     }
 
-    /// The interface of the first node.
     pub(super) fn first_api(&self) -> &DemoClient {
         self.apis
             .first()
             .expect("a demonstration has at least one node")
     }
 
-    /// The interfaces of all nodes.
     pub(super) fn apis(&self) -> Vec<DemoClient> {
         self.apis.clone()
     }
 
-    /// The URLs of all nodes.
     pub(super) fn urls(&self) -> Vec<String> {
         self.apis.iter().map(DemoClient::url).collect()
     }
@@ -239,7 +236,6 @@ fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
     })
 }
 
-/// Lets a node join with a token.
 async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
     let place = format!("node {number}");
     let data = folder.data_dir(number);

@@ -27,14 +27,12 @@ pub(super) const FILES: [&str; 4] = [
 /// Nodes of a demonstration: a cluster has at most five voters.
 pub(super) const NODES_MAX: u8 = 5;
 
-/// Port of each node's interface.
 pub(super) const API_PORT: u16 = 8080;
 /// Port of each node for its peers.
 pub(super) const CLUSTER_PORT: u16 = 7400;
 /// Port of SIP on each service address.
 pub(super) const SIP_PORT: u16 = 5060;
 
-/// A folder in use by this process.
 #[derive(Debug)]
 pub(super) struct DemoDir {
     root: PathBuf,
@@ -120,27 +118,22 @@ impl DemoDir {
         &self.root
     }
 
-    /// Numbers of the nodes.
     pub(super) fn node_numbers(&self) -> std::ops::RangeInclusive<u8> {
         1..=self.nodes
     }
 
-    /// Folder of a node.
     pub(super) fn node_dir(&self, number: u8) -> PathBuf {
         self.root.join(format!("n{number}"))
     }
 
-    /// Node file of a node.
     pub(super) fn node_file(&self, number: u8) -> PathBuf {
         self.node_dir(number).join("node.toml")
     }
 
-    /// Data folder of a node.
     pub(super) fn data_dir(&self, number: u8) -> PathBuf {
         self.node_dir(number).join("data")
     }
 
-    /// Pid file of a node.
     pub(super) fn pid_file(&self, number: u8) -> PathBuf {
         self.node_dir(number).join("pid")
     }
@@ -150,7 +143,6 @@ impl DemoDir {
         self.node_dir(number).join("log/start.log")
     }
 
-    /// The admin token.
     pub(super) fn token_file(&self) -> PathBuf {
         self.root.join("admin.token")
     }
@@ -225,12 +217,10 @@ pub(super) fn address(number: u8) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(127, 0, 0, number))
 }
 
-/// The address of a node's HTTP interface.
 pub(super) fn api_address(number: u8) -> SocketAddr {
     SocketAddr::new(address(number), API_PORT)
 }
 
-/// The address at which other nodes reach a node.
 pub(super) fn cluster_address(number: u8) -> SocketAddr {
     SocketAddr::new(address(number), CLUSTER_PORT)
 }

@@ -10,29 +10,23 @@ use strowger_api::{ErrorBody, Problem};
 /// Bytes read of a response. A longer one is an error.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
-/// One node's interface.
 #[derive(Clone, Debug)]
 pub(super) struct DemoClient {
     address: SocketAddr,
     token_file: PathBuf,
 }
 
-/// An answer.
 #[derive(Debug)]
 pub(super) struct DemoResponse {
-    /// Status code.
     pub status: u16,
-    /// Body.
     pub body: Vec<u8>,
 }
 
-/// Why there is no useful answer.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DemoClientError {
     /// The node cannot be reached or did not answer in time.
     #[error("{0} is unreachable: {1}")]
     Unreachable(SocketAddr, String),
-    /// The node refused.
     #[error("{}: {}", .1.code, .1.what)]
     Refused(u16, Problem),
     /// Rows of a table were refused.
@@ -53,24 +47,20 @@ impl DemoClient {
         }
     }
 
-    /// Its URL.
     pub(super) fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// GET, decoded.
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DemoClientError> {
         let answer = self.ask("GET", path, None, Duration::from_secs(5)).await?;
         self.decode(&answer)
     }
 
-    /// True if a GET is answered with 200.
     pub(super) async fn responds_ok(&self, path: &str) -> bool {
         let answer = self.ask("GET", path, None, Duration::from_secs(2)).await;
         answer.is_ok_and(|answer| answer.status == 200)
     }
 
-    /// POST, decoded.
     pub(super) async fn post<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -80,7 +70,6 @@ impl DemoClient {
         self.send("POST", path, body, patience).await
     }
 
-    /// Any method with a body, decoded.
     pub(super) async fn send<T: DeserializeOwned>(
         &self,
         method: &str,
@@ -94,7 +83,6 @@ impl DemoClient {
         self.decode(&answer)
     }
 
-    /// POST of a file, decoded.
     pub(super) async fn upload<T: DeserializeOwned>(
         &self,
         path: &str,

@@ -22,23 +22,18 @@ use super::voice::ToneSender;
 const REGISTER_PATIENCE: Duration = Duration::from_secs(3);
 /// Longest silence after an INVITE before the call is given up.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// Longest time for which a call of ours rings.
 const RINGING_MAX: Duration = Duration::from_secs(20);
 /// Longest wait for the end of a call after we hung up.
 const GOODBYE: Duration = Duration::from_secs(2);
 /// Ends a hairpinned call whose BYE was lost.
 const HAIRPIN_MAX: Duration = Duration::from_secs(7_200);
-/// Lifetime of a registration in seconds.
 const EXPIRES_S: u32 = 120;
 /// The port of every phone. It is fixed, so that the contact stays the same after a restart.
 const PORT: u16 = 5060;
 
-/// The settings of a phone.
 #[derive(Clone, Debug)]
 pub(super) struct LineSpec {
-    /// Its own address.
     pub ip: IpAddr,
-    /// Frequency of its tone in hertz.
     pub hz: u16,
     /// Extension, or the number of somebody outside.
     pub extension: String,
@@ -50,10 +45,8 @@ pub(super) struct LineSpec {
     pub servers: Vec<SocketAddr>,
 }
 
-/// The outcome of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// The two parties talked.
     Talked,
     /// It ended before it was answered, with this status if there was one.
     Unanswered(Option<u16>),
@@ -61,7 +54,6 @@ pub(super) enum Outcome {
     Silent,
 }
 
-/// A phone in use.
 pub(super) struct Line {
     spec: LineSpec,
     server: usize,
@@ -146,7 +138,6 @@ impl Line {
         }
     }
 
-    /// The next call to this phone, until `deadline`.
     pub(super) async fn next_invite(&mut self, deadline: Instant) -> Option<IncomingInvite> {
         match timeout_at(deadline, self.invites.recv()).await {
             Ok(Some(invite)) => Some(invite),
@@ -353,7 +344,6 @@ pub(super) async fn hairpin(phone: &Phone, invite: IncomingInvite, number: &str)
     let _ = inbound.bye(None);
 }
 
-/// Refuses a call as busy.
 pub(super) fn reject_busy(invite: IncomingInvite) {
     let busy = invite.response(486);
     invite.reject(&busy);

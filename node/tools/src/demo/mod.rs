@@ -280,7 +280,6 @@ fn service_addresses(site: &DemoSite) -> Vec<SocketAddr> {
         .collect()
 }
 
-/// The line on standard output that scripts wait for.
 fn ready_line(folder: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
     let sip: Vec<String> = sip.iter().map(SocketAddr::to_string).collect();
     format!(

@@ -131,7 +131,6 @@ pub(super) async fn stop_stale_nodes(folder: &DemoDir) {
     Nodes::default().stop_all(folder).await;
 }
 
-/// True if no node of this folder runs.
 pub(super) fn none_running(folder: &DemoDir) -> bool {
     all_running(folder).is_empty()
 }

@@ -14,7 +14,6 @@ use super::servers::{MISSPELT_ADDRESS, respond_http};
 use super::{screen, town};
 use crate::limits::REQUEST_TIMEOUT;
 
-/// The port of the sample's webhook.
 const WEBHOOK_PORT: u16 = 8099;
 const WEEK_S: u64 = 7 * 86_400;
 const POLL: Duration = Duration::from_secs(2);

@@ -29,7 +29,6 @@ pub(super) fn print(text: &str) -> Result<(), OperatorError> {
         })
 }
 
-/// Prints a note for people.
 pub(super) fn print_note(text: &str) {
     // If standard error is closed, nobody reads notes.
     let _ = writeln!(std::io::stderr(), "{text}");

@@ -185,7 +185,6 @@ impl DemoSite {
         company::seed(api).await
     }
 
-    /// True for the unchanged sample.
     pub(super) fn is_sample(&self) -> bool {
         self.text
             .trim_end_matches(FAX)
@@ -198,12 +197,10 @@ impl DemoSite {
         self.text.contains(&address.to_string())
     }
 
-    /// The numbers that lead to a queue.
     pub(super) fn queue_numbers(&self) -> Vec<String> {
         self.numbers(|target| matches!(target, Target::Queue(_)))
     }
 
-    /// The numbers that lead to a menu.
     pub(super) fn menu_numbers(&self) -> Vec<String> {
         self.numbers(|target| matches!(target, Target::Script(Script::Menu(_))))
     }

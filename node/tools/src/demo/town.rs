@@ -34,7 +34,6 @@ const BUSY: u32 = 6;
 /// Range in milliseconds of the pause between two calls.
 const PAUSE: Range<u64> = 10_000..50_000;
 
-/// The sample site's number for voicemail.
 const VOICEMAIL: &str = "4099";
 /// Abandons a call and is then always busy, so that a callback stays pending.
 pub(super) const BUSY_CALLER: &str = "+493023125252";
@@ -48,7 +47,6 @@ pub(super) const FAX_LOOPBACK: &str = "+493023125254";
 /// The people of a town.
 #[derive(Debug)]
 pub(super) struct SimulatedPstn {
-    /// Their telephone numbers.
     numbers: Vec<String>,
     /// The one who calls first, and always picks up.
     first: Option<String>,
@@ -77,7 +75,6 @@ impl SimulatedPstn {
         })
     }
 
-    /// Lets people call and be called, for ever.
     pub(super) async fn run(self) {
         let opened = line::open_phone(&self.spec(String::new()), 0);
         let (phone, mut invites) = match opened {
@@ -140,7 +137,6 @@ impl SimulatedPstn {
         }
     }
 
-    /// Somebody is called.
     async fn pick_up(self: Arc<Self>, phone: Phone, invite: IncomingInvite) {
         let number = invite.request().uri.user_text();
         if number.as_deref() == Some(BUSY_CALLER) {

@@ -36,7 +36,6 @@ const TONES: [u16; 10] = [262, 294, 330, 392, 440, 523, 587, 659, 784, 880];
 const STAGGER: Duration = Duration::from_millis(250);
 /// Interval of registrations, much shorter than their lifetime.
 const REGISTER_EVERY: Duration = Duration::from_secs(45);
-/// Interval at which a failed registration is tried again.
 const REGISTER_AGAIN: Duration = Duration::from_secs(2);
 /// An agent without a call for this long signs in again: an operator may have paused it.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -57,10 +56,8 @@ pub(super) struct Traffic {
     _lines: JoinSet<()>,
 }
 
-/// The behaviour of a phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Role {
-    /// The agent of this id.
     Agent(String),
     /// Calls these queue numbers and these extensions.
     Caller(Vec<String>, Vec<String>),
@@ -299,7 +296,6 @@ pub(super) fn random_duration(range: Range<u64>) -> Duration {
     Duration::from_millis(rand::random_range(range))
 }
 
-/// One of some texts; `None` if there are none.
 pub(super) fn pick_random(texts: &[String]) -> Option<&String> {
     let at = rand::random_range(0..texts.len().max(1));
     texts.get(at)

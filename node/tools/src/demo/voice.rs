@@ -15,7 +15,6 @@ use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
-/// Duration of the audio in one packet.
 const PACKET: Duration = Duration::from_millis(20);
 /// Samples of 8 kHz in a packet.
 const SAMPLES: usize = 160;
@@ -48,7 +47,6 @@ impl ToneSender {
         })
     }
 
-    /// The description of our side of a call.
     pub(super) fn media(&self) -> LocalMedia {
         LocalMedia {
             ip: self.address.ip(),
@@ -78,7 +76,6 @@ impl ToneSender {
         }));
     }
 
-    /// Stops sending.
     pub(super) fn stop(&mut self) {
         if let Some(speaking) = self.speaking.take() {
             speaking.abort();

@@ -16,7 +16,6 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{clock_offset, descriptors, networks};
 
-/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Fine,
@@ -26,7 +25,6 @@ enum Outcome {
     Wrong,
 }
 
-/// One check.
 struct Check {
     name: &'static str,
     outcome: Outcome,
@@ -95,7 +93,6 @@ pub fn warn_clock_offset(offset_ms: i64) {
     }
 }
 
-/// True if this machine has the address.
 pub fn is_local_address(own: IpAddr) -> bool {
     address(own).outcome == Outcome::Fine
 }
@@ -177,7 +174,6 @@ fn ports(config: &NodeConfig) -> Check {
     Check::new(NAME, Outcome::Wrong, detail)
 }
 
-/// The value of a setting in a unit file.
 fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
     let mut lines = unit.lines();
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('='))

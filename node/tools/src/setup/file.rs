@@ -14,7 +14,6 @@ use super::SetupOptions;
 /// The file with the values that hold when a line is left out; `docs/reference/node-file.md` shows it.
 const TEMPLATE: &str = include_str!("node.toml");
 
-/// The first lines of a new file.
 const HEAD: &str = "# Node file for this host. The daemon reads it at startup.\n\n";
 
 /// Column of the comments.
@@ -23,9 +22,7 @@ const COMMENTS: usize = 29;
 /// The log of the package's service.
 const SERVICE_LOG: &str = "/var/log/strowger/strowgerd.log";
 
-/// The node file of a command, read or newly written.
 pub struct NodeFile {
-    /// Its content.
     pub config: NodeConfig,
     /// True if this command has written it.
     pub is_new: bool,

@@ -20,7 +20,6 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::ownership::Owner;
 
-/// The unit of the package.
 const UNIT: &str = "/usr/lib/systemd/system/strowgerd.service";
 /// Exists where systemd runs (sd_booted(3)).
 const SYSTEMD: &str = "/run/systemd/system";

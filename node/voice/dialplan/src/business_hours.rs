@@ -47,7 +47,6 @@ pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
     }
 }
 
-/// The time zone of business hours.
 pub fn zone(spec: &HoursSpec) -> TimeZone {
     // The name was checked when the site was read.
     TimeZone::get(&spec.timezone).unwrap_or(TimeZone::UTC)
@@ -102,7 +101,6 @@ fn instant(offset: Offset, date: Date, minute: u16) -> Option<Timestamp> {
     midnight.checked_add(minutes).ok()
 }
 
-/// A date as sites have it.
 pub fn day(date: Date) -> Day {
     Day {
         year: date.year(),
@@ -111,5 +109,4 @@ pub fn day(date: Date) -> Day {
     }
 }
 
-/// Days for which opening hours are worked out ahead.
 pub const HOURS_AHEAD_DAYS: i32 = 15;

@@ -31,7 +31,6 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Prepares the look-ups of a site.
     pub fn from_site(site: &Site) -> Self {
         let mut own = Self::default();
         let extensions = site.extensions.keys().map(Extension::as_str);
@@ -53,7 +52,6 @@ impl Directory {
         own
     }
 
-    /// The fixed devices at an address, and their ports.
     pub fn devices_at(&self, address: IpAddr) -> &[(Extension, u16)] {
         self.devices
             .get(&address)
@@ -297,7 +295,6 @@ fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -
 pub struct DirectoryCache(Mutex<Option<(Arc<Site>, Arc<Directory>)>>);
 
 impl DirectoryCache {
-    /// The directory of this site.
     pub fn for_site(&self, site: &Arc<Site>) -> Arc<Directory> {
         let mut kept = self.0.lock();
         match &*kept {

@@ -34,7 +34,6 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
-    /// A number without a `phone-context`.
     pub fn without_context(text: String) -> Self {
         Self {
             text,

@@ -28,7 +28,6 @@ const NATIONAL_DIGITS_MAX: usize = 11;
 /// Fewer digits are more likely a truncated national number than one that lost its plus.
 const LOST_PLUS_DIGITS_MIN: usize = 11;
 
-/// Why a text is not a phone number.
 enum Invalid {
     Syntax,
     Scientific,

@@ -42,7 +42,6 @@ pub struct AmdDetector {
 }
 
 impl AmdDetector {
-    /// A detector that has heard nothing yet.
     pub fn new(phase: AmdPhase) -> Self {
         Self {
             phase,

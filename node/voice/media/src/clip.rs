@@ -13,7 +13,6 @@ use crate::wav;
 /// Samples per second of everything the engine plays.
 pub const SAMPLE_RATE: u32 = 8_000;
 
-/// A piece of sound.
 pub struct Clip {
     pcm: Box<[i16]>,
     pcmu: OnceLock<Box<[u8]>>,
@@ -75,7 +74,6 @@ impl Clip {
         &self.pcm
     }
 
-    /// Length in milliseconds.
     pub fn duration_ms(&self) -> u64 {
         let samples = u64::try_from(self.pcm.len()).unwrap_or(u64::MAX);
         samples.saturating_mul(1_000) / u64::from(SAMPLE_RATE)
@@ -113,7 +111,6 @@ impl Clip {
         }
     }
 
-    /// Samples in the clip.
     pub(crate) fn len(&self) -> usize {
         self.pcm.len()
     }

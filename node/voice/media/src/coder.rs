@@ -12,7 +12,6 @@ use crate::limits;
 use crate::opus;
 use crate::types::Codec;
 
-/// Makes the bytes that a leg is sent.
 #[derive(Debug)]
 pub(crate) struct Encoder {
     codec: Codec,
@@ -38,7 +37,6 @@ impl Encoder {
         self.codec
     }
 
-    /// Goes on in this codec.
     pub(crate) fn set_codec(&mut self, codec: Codec) {
         if self.codec != codec {
             *self = Self::new(codec);
@@ -60,7 +58,6 @@ impl Encoder {
         }
     }
 
-    /// Fills a frame with silence.
     pub(crate) fn fill_silence(&mut self, frame: &mut [u8]) {
         frame.fill_with(|| self.encode(0));
     }
@@ -129,7 +126,6 @@ impl Encoder {
     }
 }
 
-/// Reads the bytes that a far end sends.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     codec: Codec,

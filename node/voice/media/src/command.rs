@@ -19,7 +19,6 @@ use crate::track::Track;
 use crate::types::{Digit, LegKey, LegMedia, PlayToken, Repeat, Ringback};
 use crate::webrtc::WebRtcParams;
 
-/// One command to a worker.
 pub(crate) enum Command {
     /// Take over a new leg, or one that another worker released.
     Adopt(Box<Leg>),
@@ -54,7 +53,6 @@ pub(crate) enum Command {
     Stats(LegKey, Sender<LegStats>),
 }
 
-/// Something to play on a leg.
 pub(crate) struct Playback {
     pub(crate) clip: Arc<Clip>,
     pub(crate) repeat: Repeat,

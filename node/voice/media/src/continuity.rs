@@ -49,7 +49,6 @@ impl Continuity {
         is_restart
     }
 
-    /// Identifies the current stream.
     pub(crate) fn stream_id(&self) -> u32 {
         self.restarts
     }

@@ -18,7 +18,6 @@ const VOLUME: u8 = 10;
 /// The end of an event is sent three times (RFC 4733 §2.5.1.4).
 const ENDS: u8 = 3;
 
-/// Sends the digits of one leg.
 #[derive(Debug, Default)]
 pub(crate) struct DigitSender {
     waiting: VecDeque<(Digit, u32)>,
@@ -37,10 +36,8 @@ struct Sending {
     ends: u8,
 }
 
-/// The content of the leg's next frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DtmfFrame {
-    /// An event packet.
     Event {
         payload: [u8; 4],
         /// Samples since the press began, this frame included.

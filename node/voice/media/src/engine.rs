@@ -79,7 +79,6 @@ struct Entry {
     worker: usize,
     codec: Option<Codec>,
     takes_digits: bool,
-    /// Its packets are encrypted.
     is_protected: bool,
     /// The far end's audio for mixes, while there are any with this leg as a source.
     audio: Weak<AudioRing>,

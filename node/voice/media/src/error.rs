@@ -5,7 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::LegKey;
 
-/// Why the engine did not start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
@@ -14,12 +13,7 @@ pub enum StartError {
     Workers(usize),
     /// The port range holds no even port with its odd neighbour.
     #[error("the RTP port range {first}-{last} contains no even/odd port pair")]
-    Ports {
-        /// First port of the range given.
-        first: u16,
-        /// Last port of the range given.
-        last: u16,
-    },
+    Ports { first: u16, last: u16 },
     /// A thread, poller or wake-up could not be made.
     #[error("cannot start a media worker: {0}")]
     Io(#[from] io::Error),
@@ -32,7 +26,6 @@ pub enum OpenError {
     /// The leg is open already; its ports are unchanged.
     #[error("{0} is already open")]
     AlreadyOpen(LegKey),
-    /// Every port pair of this local address is in use.
     #[error("all {pairs} RTP port pairs of {local} are in use")]
     PortsExhausted {
         /// The service address.
@@ -43,23 +36,18 @@ pub enum OpenError {
     /// As many port pairs are in use as the process has descriptors for.
     #[error("file descriptor limit reached with {0} RTP port pairs in use")]
     TooManyPorts(usize),
-    /// The wanted port is in use by another leg of ours.
     #[error("RTP port {port} of {local} is in use by another leg")]
     PortInUse {
         /// The service address.
         local: IpAddr,
-        /// The RTP port asked for.
         port: u16,
     },
     /// The wanted port is odd or outside the configured range.
     #[error("RTP port {0} is not an even port of the configured range")]
     PortOutOfRange(u16),
-    /// The operating system refused the socket.
     #[error("cannot bind RTP socket {address}: {source}")]
     Bind {
-        /// The address and port.
         address: SocketAddr,
-        /// The system's error.
         source: io::Error,
     },
     /// Too many local addresses have open legs.
@@ -74,7 +62,6 @@ pub enum OpenError {
     /// The worker's command queue is full; try again.
     #[error("the media worker's command queue is full")]
     Overloaded,
-    /// The engine was stopped.
     #[error("the media engine is stopped")]
     Stopped,
 }
@@ -86,7 +73,6 @@ pub enum MediaError {
     /// Never opened, or closed.
     #[error("{0} is not open")]
     UnknownLeg(LegKey),
-    /// A leg cannot be bridged to itself.
     #[error("{0} cannot be bridged to itself")]
     SameLeg(LegKey),
     /// RTP payload types are seven bits wide.
@@ -98,7 +84,6 @@ pub enum MediaError {
     /// The worker's command queue is full; try again.
     #[error("the media worker's command queue is full")]
     Overloaded,
-    /// The engine was stopped.
     #[error("the media engine is stopped")]
     Stopped,
 }

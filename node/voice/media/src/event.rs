@@ -10,62 +10,46 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 
 use crate::{Digit, LegKey, PlayToken, Rollover, SrtpKeys};
 
-/// Something that happened to a leg's audio.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
     /// The first RTP packet accepted since the leg was opened or its remote changed.
     FirstPacket {
-        /// The leg.
         leg: LegKey,
         /// The source now pinned.
         source: SocketAddr,
     },
     /// A leg and the browser at its far end have agreed on keys.
     Secured {
-        /// The leg.
         leg: LegKey,
         /// The keys, with which another node can go on.
         keys: SrtpKeys,
     },
     /// A key was pressed. Reported once, when the press ends (RFC 4733).
     Digit {
-        /// The leg.
         leg: LegKey,
-        /// The key.
         digit: Digit,
-        /// How long it was held, in milliseconds.
         duration_ms: u32,
     },
     /// The same for a key that may belong to a code of the exchange, so that the other party of a bridge has not
     /// got it ([`crate::Engine::intercept_feature_codes`]).
     HeldDigit {
-        /// The leg.
         leg: LegKey,
-        /// The key.
         digit: Digit,
-        /// How long it was held, in milliseconds.
         duration_ms: u32,
     },
     /// An in-band digit from an unbridged leg with another DTMF transport, in which a copy may still arrive.
     InbandDigit {
-        /// The leg.
         leg: LegKey,
-        /// The digit.
         digit: Digit,
-        /// The length of the tone, in milliseconds.
         duration_ms: u32,
     },
-    /// Answering-machine detection has a result.
     Amd {
-        /// The leg.
         leg: LegKey,
-        /// The result.
         result: crate::amd::AmdResult,
     },
     /// A `play` or `tone` is over. Sent exactly once for each, except when the leg is closed.
     PlayEnded {
-        /// The leg.
         leg: LegKey,
         /// The token given to `play` or `tone`.
         token: PlayToken,
@@ -74,9 +58,7 @@ pub enum Event {
     },
     /// Nothing was received for the configured time though audio or fax is expected.
     NoAudio {
-        /// The leg.
         leg: LegKey,
-        /// Silence so far, in milliseconds.
         for_ms: u64,
         /// Packets received before the silence, as in [`LegStats::packets_received`].
         packets_received: u64,
@@ -84,44 +66,23 @@ pub enum Event {
     /// Nothing was received for two seconds though audio is expected; or for thirty, if the phone has said that
     /// nobody speaks there.
     AudioMissing {
-        /// The leg.
         leg: LegKey,
-        /// Silence so far, in milliseconds.
         for_ms: u64,
         /// Packets received before the silence, as in [`LegStats::packets_received`].
         packets_received: u64,
     },
     /// Audio is received again after `AudioMissing` or `NoAudio`, or none is expected any more.
-    AudioBack {
-        /// The leg.
-        leg: LegKey,
-    },
+    AudioBack { leg: LegKey },
     /// The sequence numbers of an encrypted stream from the phone have begun anew. Another machine has to know
     /// the count to go on with the leg ([`crate::Engine::restore_rollovers`]).
-    RolledOver {
-        /// The leg.
-        leg: LegKey,
-        /// The stream and its count.
-        rollover: Rollover,
-    },
+    RolledOver { leg: LegKey, rollover: Rollover },
     /// The figures of a leg, every five seconds.
-    Measured {
-        /// The leg.
-        leg: LegKey,
-        /// Its statistics so far.
-        stats: LegStats,
-    },
+    Measured { leg: LegKey, stats: LegStats },
     /// The leg is closed and its ports are free.
-    Closed {
-        /// The leg.
-        leg: LegKey,
-        /// Its final statistics.
-        stats: LegStats,
-    },
+    Closed { leg: LegKey, stats: LegStats },
 }
 
 impl Event {
-    /// The leg it concerns.
     pub fn leg(&self) -> LegKey {
         match self {
             Self::FirstPacket { leg, .. }
@@ -145,13 +106,11 @@ impl Event {
 /// packets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LegStats {
-    /// RTP packets sent to the phone.
     pub packets_sent: u64,
     /// The highest RTP sequence number sent to the phone, if any.
     pub last_sequence: Option<u16>,
     /// Payload bytes sent to the phone.
     pub bytes_sent: u64,
-    /// RTP packets accepted from the phone.
     pub packets_received: u64,
     /// Payload bytes accepted from the phone.
     pub bytes_received: u64,
@@ -189,7 +148,6 @@ pub struct LegStats {
 /// Sums over all legs since the engine started, for metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MediaTotals {
-    /// Legs open now.
     pub legs: u64,
     /// Legs that receive a mix now. Counted every 50 ms.
     pub legs_mixed: u64,
@@ -197,16 +155,13 @@ pub struct MediaTotals {
     pub legs_in_kernel: u64,
     /// RTP packets accepted.
     pub packets_received: u64,
-    /// RTP packets sent.
     pub packets_sent: u64,
     /// Packets that the kernel has relayed. They count as accepted and as sent too.
     pub packets_in_kernel: u64,
     /// Relayed packets that were decoded and encoded again, because the far ends have no codec in
     /// common.
     pub packets_transcoded: u64,
-    /// Packets from foreign sources dropped.
     pub foreign_dropped: u64,
-    /// Malformed packets dropped.
     pub malformed_dropped: u64,
     /// Packets of a payload type that was not agreed, dropped.
     pub payload_dropped: u64,
@@ -240,7 +195,6 @@ impl EventReceiver {
         self.queue.recv().ok().map(|event| *event)
     }
 
-    /// The next event if one is waiting.
     pub fn try_recv(&self) -> Option<Event> {
         self.queue.try_recv().ok().map(|event| *event)
     }
@@ -258,7 +212,6 @@ impl EventReceiver {
     }
 }
 
-/// No event arrived in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("timed out waiting for a media event")]
 pub struct TimedOut;

@@ -5,17 +5,13 @@
 
 use crate::types::Codec;
 
-/// The two forms of G.711.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Law {
-    /// µ-law.
     Mu,
-    /// A-law.
     A,
 }
 
 impl Law {
-    /// The form that a codec has, if it is G.711.
     pub const fn from_codec(codec: Codec) -> Option<Self> {
         match codec {
             Codec::Pcmu => Some(Self::Mu),
@@ -37,7 +33,6 @@ static LINEAR_TO_A: [u8; 8_192] = table_encode_a();
 static MU_TO_A: [u8; 256] = table_transcode(Law::Mu, Law::A);
 static A_TO_MU: [u8; 256] = table_transcode(Law::A, Law::Mu);
 
-/// One sample to a byte.
 pub(crate) const fn encode(law: Law, sample: i16) -> u8 {
     match law {
         Law::Mu => encode_mu(sample),
@@ -45,7 +40,6 @@ pub(crate) const fn encode(law: Law, sample: i16) -> u8 {
     }
 }
 
-/// One byte to a sample.
 pub(crate) fn decode(law: Law, byte: u8) -> i16 {
     match law {
         Law::Mu => MU_TO_LINEAR[usize::from(byte)],

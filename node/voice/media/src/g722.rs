@@ -66,7 +66,6 @@ static POWERS: [i32; 32] = [
 const LOWER_LOG_MAX: i32 = 9 << 11;
 const UPPER_LOG_MAX: i32 = 11 << 11;
 
-/// Encodes one stream.
 #[derive(Debug)]
 pub(crate) struct Encoder {
     mirror: Mirror,
@@ -93,7 +92,6 @@ impl Encoder {
     }
 }
 
-/// Decodes one stream.
 #[derive(Debug, Clone)]
 pub(crate) struct Decoder {
     mirror: Mirror,

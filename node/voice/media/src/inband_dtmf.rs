@@ -51,7 +51,6 @@ const SHARE: f32 = 0.8;
 /// Amplitude of each frequency that we make: −10 dBm0, as telephone events of ours say.
 const LOUDNESS: f64 = 7_200.0;
 
-/// Recognises the keys in the audio of one leg.
 #[derive(Debug)]
 pub(crate) struct InbandDtmfDetector {
     decoder: Decoder,
@@ -143,7 +142,6 @@ impl InbandDtmfDetector {
         self.pressed.is_some() || self.last.is_some()
     }
 
-    /// The key that is pressed.
     pub(crate) fn active_digit(&self) -> Option<Digit> {
         self.pressed
     }

@@ -42,7 +42,6 @@ const PAUSE: i64 = 1_280;
 /// In a pause, a packet is stretched or compressed by at most one sixteenth.
 const QUIET_SHARE: i64 = 16;
 
-/// The jitter buffer of one leg.
 pub(crate) struct JitterBuffer {
     pub(crate) writer: RingWriter,
     /// Audio sent before this time is dropped: it may have been masked.

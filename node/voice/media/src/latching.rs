@@ -18,7 +18,6 @@ use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use crate::limits;
 use crate::types::{AllowedHosts, LegMedia};
 
-/// The pinning of one leg.
 #[derive(Debug)]
 pub(crate) struct RtpLatch {
     /// The last address that the phone's SDP named.
@@ -39,7 +38,6 @@ pub(crate) struct RtpLatch {
     is_chosen: bool,
 }
 
-/// The decision about a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LatchVerdict {
     /// From the pinned source.
@@ -156,7 +154,6 @@ impl RtpLatch {
         known.filter(|_| !self.is_unconfirmed())
     }
 
-    /// The source of the phone's packets, once that is known.
     pub(crate) fn latched_source(&self) -> Option<SocketAddr> {
         self.pinned
     }

@@ -64,7 +64,6 @@ use crate::worker::LegEventSink;
 /// §4).
 const RTCP_TYPES: std::ops::RangeInclusive<u8> = 200..=207;
 
-/// Settings of the engine that a leg needs.
 #[derive(Debug, Clone)]
 pub(crate) struct LegSettings {
     pub(crate) latch_packets: u32,
@@ -287,7 +286,6 @@ impl Leg {
         self.player = Some(player);
     }
 
-    /// Ends playing, if any.
     pub(crate) fn stop_playing(&mut self, complete: bool, sink: &mut LegEventSink) {
         if let Some(player) = self.player.take() {
             sink.emit(Event::PlayEnded {
@@ -700,7 +698,6 @@ impl Leg {
         }
     }
 
-    /// Steps of our stream's timestamps for each of the engine's.
     fn steps(&self) -> u32 {
         self.media
             .map_or(1, |media| clock::rate_ratio(media.codec.clock_rate()))
@@ -778,7 +775,6 @@ impl Leg {
         }
     }
 
-    /// The present figures.
     pub(crate) fn stats(&self) -> LegStats {
         LegStats {
             last_sequence: (self.figures.packets_sent > 0).then(|| self.outgoing.sequence()),

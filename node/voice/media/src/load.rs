@@ -9,7 +9,6 @@ use nix::time::{ClockId, clock_gettime};
 
 use crate::limits;
 
-/// The media processing that a new call needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MediaWorkload {
     /// Relaying or G.711 playback.

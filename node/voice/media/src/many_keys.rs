@@ -16,9 +16,7 @@ use crate::types::{Codec, Digit, LegKey};
 /// Milliseconds and samples of a packet.
 const PACKET_MS: u32 = 20;
 const SAMPLES: u32 = 160;
-/// Samples of a millisecond.
 const PER_MS: u32 = 8;
-/// The source of a phone's packets.
 const SSRC: u32 = 7;
 
 /// Random numbers that follow from a seed (SplitMix64).
@@ -39,7 +37,6 @@ impl Dice {
         u32::try_from((mixed ^ (mixed >> 31)) % u64::from(bound)).expect("below a small bound")
     }
 
-    /// True for a packet that is lost.
     fn loses(&mut self) -> bool {
         self.below(100) < 2
     }
@@ -74,7 +71,6 @@ fn names(presses: &[Press]) -> String {
     presses.iter().map(|press| press.digit.as_char()).collect()
 }
 
-/// A packet on its way.
 #[derive(Clone, Copy)]
 struct Sent {
     after: Duration,

@@ -15,7 +15,6 @@ const LOUDEST: u8 = 30;
 /// follows another one, the filter would be much louder for a while.
 const PEAK: f32 = 5_000.0;
 
-/// The background at a far end.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct NoiseParams {
     /// The size of the plain noise from which the filter makes that of the background.
@@ -54,7 +53,6 @@ impl Default for NoiseParams {
     }
 }
 
-/// The noise of a background, without end.
 #[derive(Debug)]
 pub(crate) struct NoiseGenerator {
     background: NoiseParams,
@@ -73,7 +71,6 @@ impl NoiseGenerator {
         }
     }
 
-    /// Goes on as the noise of this background.
     pub(crate) fn set_params(&mut self, background: NoiseParams) {
         self.background = background;
     }

@@ -120,7 +120,6 @@ pub struct OpusWriter {
     packets: u32,
 }
 
-/// The pages of a file.
 struct Pages {
     writer: PacketWriter<'static, Vec<u8>>,
     /// The number that all of them have.

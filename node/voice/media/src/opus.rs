@@ -9,7 +9,6 @@ use ::opus::{Application, Bitrate, Channels, Repacketizer};
 use crate::clip::SAMPLE_RATE;
 use crate::limits;
 
-/// Samples of the longest packet.
 pub(crate) const PACKET_MAX: usize = 960;
 /// Samples that one call of the library can encode, from 120 down to 2.5 ms.
 const LENGTHS: [usize; 9] = [960, 800, 640, 480, 320, 160, 80, 40, 20];
@@ -23,7 +22,6 @@ const COMPLEXITY: i32 = 5;
 /// Losses that the encoder prepares for, in percent. Only with some does it repeat sound.
 const LOSSES: i32 = 5;
 
-/// Encodes one stream.
 #[derive(Debug)]
 pub(crate) struct Encoder {
     /// `None` if there was no memory for it. Then nothing is sent.
@@ -100,7 +98,6 @@ fn encoder() -> ::opus::Result<::opus::Encoder> {
     Ok(state)
 }
 
-/// Decodes one stream.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     /// `None` if there was no memory for it. Then the far end is silent.

@@ -4,7 +4,6 @@ use crate::coder::Encoder;
 use crate::command::Playback;
 use crate::types::{PlayToken, Repeat};
 
-/// The clip being played on a leg.
 pub(crate) struct Player {
     playback: Playback,
     at: usize,

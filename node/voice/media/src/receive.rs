@@ -8,7 +8,6 @@ use std::time::Instant;
 /// new start.
 const JUMP_MAX: i32 = 3_000;
 
-/// Reception of one leg.
 #[derive(Debug, Default)]
 pub(crate) struct ReceptionStats {
     source: Option<Source>,

@@ -70,7 +70,6 @@ pub(crate) enum ReceivedPacket<'a> {
 }
 
 impl<'a> ReceivedPacket<'a> {
-    /// The packet of RTP; `None` for fax.
     pub(crate) fn packet(&self) -> Option<&Packet<'a>> {
         match self {
             Self::Audio(_, packet)
@@ -83,7 +82,6 @@ impl<'a> ReceivedPacket<'a> {
         }
     }
 
-    /// Samples of its sound.
     pub(crate) fn sample_count(&self) -> usize {
         match self {
             Self::Audio(codec, packet) | Self::Tone(codec, packet) | Self::Muted(codec, packet) => {

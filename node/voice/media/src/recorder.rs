@@ -49,7 +49,6 @@ pub struct RecordingKey(pub u128);
 /// Up to 1.4 seconds of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordingChunk {
-    /// The recording.
     pub key: RecordingKey,
     /// Samples of the recording before this one, those included that are missing.
     pub at: u64,
@@ -58,7 +57,6 @@ pub struct RecordingChunk {
 }
 
 impl RecordingChunk {
-    /// The sample that a byte of the sound stands for.
     pub fn decode_sample(byte: u8) -> i16 {
         g711::decode(Law::A, byte)
     }
@@ -86,7 +84,6 @@ impl ChunkReceiver {
         self.queue.recv().ok()
     }
 
-    /// The next passage if it comes within `wait`.
     pub fn recv_timeout(&self, wait: Duration) -> Option<RecordingChunk> {
         self.queue.recv_timeout(wait).ok()
     }

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use crate::limits;
 use crate::received::{Arrival, OwnedPacket, ReceivedPacket};
 
-/// What became of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// The caller processes it now.

@@ -14,7 +14,6 @@ const PHASES_MAX: u32 = 320;
 const RATE_MIN: u32 = 4_000;
 const RATE_MAX: u32 = 192_000;
 
-/// True for rates that can be converted to 8 kHz.
 pub(crate) fn is_supported(rate: u32) -> bool {
     (RATE_MIN..=RATE_MAX).contains(&rate)
         && SAMPLE_RATE / greatest_common_divisor(rate, SAMPLE_RATE) <= PHASES_MAX
@@ -54,7 +53,6 @@ pub(crate) struct Resampler {
 }
 
 impl Resampler {
-    /// For sound with a supported rate.
     pub(crate) fn new(rate: u32) -> Self {
         let divisor = greatest_common_divisor(rate, SAMPLE_RATE).max(1);
         let (phases, step) = (SAMPLE_RATE / divisor, rate / divisor);

@@ -19,7 +19,6 @@ use crate::received::Arrival;
 /// less than half of it behind.
 const LENGTH: usize = 8_192;
 
-/// The sound of one source.
 pub(crate) struct AudioRing {
     /// The time of place 0.
     start: Instant,
@@ -51,7 +50,6 @@ impl AudioRing {
         }
     }
 
-    /// The place of the sample that is due at a time.
     pub(crate) fn position_at(&self, time: Instant) -> i64 {
         let since = time.saturating_duration_since(self.start).as_nanos();
         i64::try_from(since * u128::from(SAMPLE_RATE) / 1_000_000_000).unwrap_or(0)

@@ -54,7 +54,6 @@ impl NtpClock {
 pub(crate) struct RemoteReports {
     /// Middle bits of the timestamp in the phone's last sender report, and when it came.
     sender: Option<(u32, Instant)>,
-    /// Round trip in microseconds.
     pub(crate) round_trip_us: Option<u32>,
     /// How many reports were about our stream.
     pub(crate) reports: u32,
@@ -64,7 +63,6 @@ pub(crate) struct RemoteReports {
     pub(crate) jitter: u32,
 }
 
-/// The sender part of our report.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SenderInfo {
     pub(crate) timestamp: u32,
@@ -72,7 +70,6 @@ pub(crate) struct SenderInfo {
     pub(crate) bytes: u64,
 }
 
-/// Content of one of our reports.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct OutgoingReport {
     /// The sender part, if we sent anything since the last report.

@@ -5,7 +5,6 @@
 /// Bytes of a header without CSRC and extension.
 pub(crate) const HEADER: usize = 12;
 
-/// A received packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Packet<'a> {
     pub(crate) marker: bool,
@@ -60,14 +59,12 @@ pub(crate) fn header_length(bytes: &[u8]) -> Option<usize> {
     (length <= bytes.len()).then_some(length)
 }
 
-/// Stream (SSRC) and sequence number of a packet.
 pub(crate) fn ssrc_and_sequence(bytes: &[u8]) -> Option<(u32, u16)> {
     let [_, _, s0, s1, _, _, _, _, c0, c1, c2, c3] = *bytes.first_chunk::<HEADER>()?;
     let ssrc = u32::from_be_bytes([c0, c1, c2, c3]);
     Some((ssrc, u16::from_be_bytes([s0, s1])))
 }
 
-/// Fields of a header we write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) marker: bool,

@@ -14,7 +14,6 @@ use crate::limits;
 const BUCKETS: u64 = 32;
 const _: () = assert!(BUCKETS > limits::TICKS_LATE_MAX + 1);
 
-/// The schedule of one worker.
 #[derive(Debug)]
 pub(crate) struct TimerWheel {
     start: Instant,
@@ -58,7 +57,6 @@ impl TimerWheel {
         self.bucket(due).push(slot);
     }
 
-    /// Forgets every entry.
     pub(crate) fn clear(&mut self) {
         self.entries = 0;
         self.buckets.iter_mut().for_each(Vec::clear);
@@ -103,7 +101,6 @@ impl TimerWheel {
         u64::try_from(ticks).unwrap_or(u64::MAX)
     }
 
-    /// The time of a tick.
     pub(crate) fn time_of(&self, tick: u64) -> Instant {
         let nanos = limits::TICK.as_nanos().saturating_mul(u128::from(tick));
         self.start + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX / 4))

@@ -18,11 +18,8 @@ use crate::worker::Worker;
 pub struct SimulatedEngine {
     /// Takes commands as always. They are carried out in the next round.
     pub engine: Engine,
-    /// The reports of the engine.
     pub events: EventReceiver,
-    /// Records legs of the engine.
     pub recorder: Recorder,
-    /// The sound that it records.
     pub passages: ChunkReceiver,
     worker: Worker,
     takes: RecorderWorker,

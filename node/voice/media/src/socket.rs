@@ -22,14 +22,12 @@ use crate::limits;
 /// DSCP EF for voice (RFC 4594 §4.1), as the TOS byte, and as the traffic class of IPv6.
 pub(crate) const TOS_VOICE: u32 = 0xb8;
 
-/// The two sockets of a leg.
 #[derive(Debug)]
 pub(crate) struct RtpSockets {
     pub(crate) rtp: UdpSocket,
     pub(crate) rtcp: UdpSocket,
 }
 
-/// A socket that could not be bound.
 #[derive(Debug)]
 pub(crate) struct BindFailure {
     address: SocketAddr,
@@ -123,7 +121,6 @@ struct Aside {
     stamp: libc::timespec,
 }
 
-/// Reads several datagrams with one call.
 pub(crate) struct ReceiveBatch {
     buffers: Box<[[u8; limits::DATAGRAM_MAX]; limits::BATCH]>,
     names: Box<[libc::sockaddr_storage; limits::BATCH]>,
@@ -289,7 +286,6 @@ impl SendBatch {
         true
     }
 
-    /// Empties the batch without writing anything.
     pub(crate) fn clear(&mut self) {
         self.count = 0;
     }
@@ -444,7 +440,6 @@ impl Waker {
         self.wake();
     }
 
-    /// True after `stop` was called.
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }
@@ -465,7 +460,6 @@ impl Waker {
     }
 }
 
-/// Waits for sockets with something to read.
 pub(crate) struct Poller {
     descriptor: OwnedFd,
     ready: Vec<libc::epoll_event>,

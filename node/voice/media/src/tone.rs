@@ -9,17 +9,13 @@ use std::sync::{Arc, OnceLock};
 use crate::clip::{Clip, SAMPLE_RATE};
 use crate::tone_zone::ToneZone;
 
-/// A tone the engine makes by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Tone {
     /// 425 Hz without pause.
     Dial,
-    /// The called phone rings.
     Ringback(ToneZone),
-    /// The called party is busy.
     Busy(ToneZone),
-    /// The number cannot be reached.
     Congestion(ToneZone),
     /// Two short 600 Hz bursts, then silence: the request is done.
     Confirmation,

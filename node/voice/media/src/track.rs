@@ -36,7 +36,6 @@ const WINDOWS_DEFERRED: u32 = 4;
 /// The longest run of lost packets that Opus conceals itself.
 const OPUS_PLC_PACKETS: u16 = 5;
 
-/// The recorder's end of a track.
 #[derive(Clone)]
 pub(crate) struct TrackReader {
     pub(crate) ring: Arc<AudioRing>,
@@ -78,7 +77,6 @@ impl TrackReader {
     }
 }
 
-/// The leg's end of a track.
 pub(crate) struct Track {
     pub(crate) writer: RingWriter,
     /// Audio sent before this time is dropped.

@@ -13,10 +13,8 @@ use crate::tone_zone::ToneZone;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LegKey(pub u128);
 
-/// A leg that is to be opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NewLeg {
-    /// Its name.
     pub key: LegKey,
     /// Legs with the same number here go to the same worker, so that bridging them moves none. A leg without one
     /// goes to the worker with the fewest legs.
@@ -39,7 +37,6 @@ impl fmt::Display for LegKey {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct PlayToken(pub u64);
 
-/// How much a leg needs its ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortPriority {
     /// It leaves the last ports of an address to others.
@@ -98,7 +95,6 @@ pub struct LegMedia {
     pub send: bool,
     /// True while we accept audio. False while we hold the phone.
     pub receive: bool,
-    /// The codec we send.
     pub codec: Codec,
     /// The payload type we send it with.
     pub payload_type: u8,
@@ -110,7 +106,6 @@ pub struct LegMedia {
     pub dtmf_own_type: Option<u8>,
     /// Steps a second in which events say how long they last: 8,000 or, with Opus, often 48,000.
     pub dtmf_clock_rate: u32,
-    /// How keys travel.
     pub keys: DtmfTransport,
     /// Length of the packets we originate, in milliseconds; rounded to 10…60 in steps of 5.
     pub ptime_ms: u16,
@@ -139,13 +134,11 @@ impl LegMedia {
         [self.payload_type, self.own_payload_type].contains(&payload_type)
     }
 
-    /// True for packets with telephone events.
     pub(crate) fn is_event(&self, payload_type: u8) -> bool {
         let events = [self.dtmf_payload_type, self.dtmf_own_type];
         !self.is_agreed(payload_type) && events.contains(&Some(payload_type))
     }
 
-    /// True if the engine can send keys to the far end.
     pub(crate) fn can_send_dtmf(&self) -> bool {
         self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Tones
     }
@@ -180,7 +173,6 @@ impl LegMedia {
     }
 }
 
-/// Whether a clip is played once or until it is stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Repeat {
     /// Ends with `PlayEnded { complete: true }`.
@@ -216,7 +208,6 @@ impl Digit {
         self.0
     }
 
-    /// The key as people write it.
     pub const fn as_char(self) -> char {
         KEYS[self.0 as usize & 15]
     }
@@ -231,7 +222,6 @@ impl fmt::Display for Digit {
 /// When ringback replaces the audio of a far end.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Ringback {
-    /// Never: it does not ring.
     #[default]
     Off,
     /// While it sends no early media.
@@ -249,7 +239,6 @@ impl Ringback {
     }
 }
 
-/// How an engine is set up.
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
     /// Worker threads; legs are spread over them.

@@ -35,7 +35,6 @@ const WAKE: u64 = u64::MAX;
 /// On a full processor a worker gets nine times the share of another thread, so the others still run.
 const NICE: i32 = -10;
 
-/// Everything a worker is built from.
 pub(crate) struct WorkerParts {
     pub(crate) number: usize,
     pub(crate) config: EngineConfig,
@@ -122,7 +121,6 @@ impl WorkerTotals {
     }
 }
 
-/// Where a leg's events and counts go.
 pub(crate) struct LegEventSink {
     events: Sender<Box<Event>>,
     backlog: VecDeque<Box<Event>>,
@@ -167,7 +165,6 @@ impl LegEventSink {
     }
 }
 
-/// Starts a worker's thread.
 pub(crate) fn spawn(parts: WorkerParts) -> io::Result<JoinHandle<()>> {
     let poller = Poller::new()?;
     poller.add_waker(&parts.waker, WAKE)?;

@@ -11,9 +11,7 @@ use crate::message::{HeaderName, Request, Response};
 /// User name and password of an account, and the realms that may ask for them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
-    /// User name.
     pub user: String,
-    /// Password.
     pub password: String,
     /// Realms that are answered; every realm if none is named.
     pub realms: Vec<String>,
@@ -132,7 +130,6 @@ mod tests {
         new_request(Method::Register, uri)
     }
 
-    /// A refusal of the request with these challenges.
     fn refused(request: &Request, status: u16, challenges: &[&str]) -> Response {
         let (name, _) = headers_of(status).expect("a challenge");
         let mut response = response_to(request, status, "", None);

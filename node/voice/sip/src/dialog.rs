@@ -47,25 +47,18 @@ pub enum Role {
     Uas,
 }
 
-/// A negotiated session timer (RFC 4028).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionTimer {
-    /// Session interval in seconds.
     pub interval_s: u32,
-    /// True when we send the refreshes.
     pub we_refresh: bool,
 }
 
-/// The state of one dialog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dialog {
-    /// The leg this dialog belongs to.
     pub token: LegToken,
     /// Which side started it.
     pub role: Role,
-    /// Call-ID.
     pub call_id: String,
-    /// Our tag.
     pub local_tag: String,
     /// The peer's tag; empty for a peer older than RFC 3261.
     pub remote_tag: String,
@@ -80,26 +73,20 @@ pub struct Dialog {
     pub path: Vec<String>,
     /// Routes in the order we write them.
     pub route_set: Vec<String>,
-    /// Last sequence number we used.
     pub local_cseq: u32,
-    /// Last sequence number the peer used.
     pub remote_cseq: Option<u32>,
     /// Sequence number of the last INVITE we sent; its ACK carries the same number.
     pub invite_cseq: u32,
     /// True when the last INVITE we sent has been acknowledged (or none is outstanding).
     pub acked: bool,
-    /// The path to the peer.
     pub flow: Flow,
-    /// The session timer, when one was agreed.
     pub session: Option<SessionTimer>,
     /// The shortest session interval the peer accepts, in seconds, learnt from a 422; 0 = unknown
     /// (RFC 4028 §7.4).
     pub min_se_s: u32,
     /// Version in the `o=` line of our last SDP.
     pub sdp_version: u64,
-    /// Our last SDP.
     pub local_sdp: Option<String>,
-    /// The peer's last SDP.
     pub remote_sdp: Option<String>,
     /// True when the peer's Allow names UPDATE.
     pub peer_updates: bool,
@@ -119,7 +106,6 @@ pub enum CSeqOrder {
 }
 
 impl Dialog {
-    /// The dialog an INVITE of a peer begins.
     #[must_use]
     pub fn from_invite(request: &Request, token: LegToken, local_tag: String, flow: Flow) -> Self {
         let headers = &request.headers;
@@ -210,7 +196,6 @@ impl Dialog {
         self.ack_for(self.invite_cseq)
     }
 
-    /// The ACK for the 2xx to an INVITE of this number.
     pub(crate) fn ack_for(&self, number: u32) -> Request {
         self.build(Method::Ack, number)
     }

@@ -26,19 +26,15 @@ use subtle::ConstantTimeEq;
 /// Length of our nonces: time, chance and MAC.
 const NONCE_BYTES: usize = 8 + 1 + 8 + 1 + 24;
 
-/// A hash algorithm.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Algorithm {
     /// `SHA-512-256`. We answer it, and offer it to no phone.
     Sha512_256,
-    /// `SHA-256`
     Sha256,
-    /// `MD5`
     Md5,
 }
 
 impl Algorithm {
-    /// The name in a header.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -150,7 +146,6 @@ impl Challenge {
 pub struct DigestResponse {
     /// User name that the sender claims.
     pub user: String,
-    /// Realm.
     pub realm: String,
     /// Algorithm; MD5 when not named.
     pub algorithm: Algorithm,
@@ -162,7 +157,6 @@ pub struct DigestResponse {
     cnonce: String,
 }
 
-/// The verdict on an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DigestVerdict {
     /// The sender knows the secret.
@@ -426,11 +420,9 @@ fn seconds(time: SystemTime) -> u64 {
 /// A challenge as a client sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientChallenge {
-    /// Realm.
     pub realm: String,
     /// Algorithm; MD5 when not named.
     pub algorithm: Algorithm,
-    /// The nonce.
     pub nonce: String,
     /// The server says that only the nonce of the last answer was wrong, because it was too old.
     pub stale: bool,

@@ -34,15 +34,10 @@ const KEYS: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 pub struct TracedMessage {
     /// When, by the clock of this machine: microseconds since 1970.
     pub at_us: u64,
-    /// Transport protocol.
     pub protocol: Protocol,
-    /// Our service address.
     pub local: SocketAddr,
-    /// The peer.
     pub remote: SocketAddr,
-    /// True if we sent it.
     pub is_sent: bool,
-    /// The message.
     pub text: String,
 }
 
@@ -66,7 +61,6 @@ struct Kept {
     size: usize,
 }
 
-/// The messages that are kept.
 pub(crate) struct Ladder {
     kept: Mutex<Kept>,
     size_max: usize,
@@ -83,12 +77,10 @@ impl Ladder {
         }
     }
 
-    /// True if messages are kept at all.
     pub(crate) fn is_enabled(&self) -> bool {
         self.size_max > 0
     }
 
-    /// The memory that the messages take, in bytes.
     pub(crate) fn size(&self) -> usize {
         self.kept.lock().size
     }

@@ -19,7 +19,6 @@ use tokio::sync::mpsc;
 /// Incoming calls a phone queues; one more is refused as busy.
 const CALLS_WAITING_MAX: usize = 16;
 
-/// Settings of a phone.
 #[derive(Debug, Clone)]
 pub struct PhoneConfig {
     /// Our address; UDP on this port (0 takes any), TCP on any.
@@ -28,13 +27,11 @@ pub struct PhoneConfig {
     pub port: u16,
     /// Protocol for reaching the exchange.
     pub protocol: Protocol,
-    /// Address of the exchange.
     pub server: SocketAddr,
     /// Domain in our address of record.
     pub domain: String,
     /// Extension, also the user name for digest.
     pub user: String,
-    /// Password.
     pub password: String,
 }
 
@@ -42,23 +39,15 @@ pub struct PhoneConfig {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PhoneError {
-    /// A socket could not be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// The call could not be made.
     #[error(transparent)]
     Start(#[from] StartError),
     /// No response came.
     #[error(transparent)]
     Request(#[from] RequestError),
-    /// The exchange refused.
     #[error("rejected with {status} {reason}")]
-    Refused {
-        /// Status.
-        status: u16,
-        /// Reason phrase.
-        reason: String,
-    },
+    Refused { status: u16, reason: String },
 }
 
 struct Inbox(mpsc::Sender<IncomingInvite>);
@@ -142,7 +131,6 @@ impl Phone {
         self.flow
     }
 
-    /// The endpoint underneath.
     #[must_use]
     pub fn endpoint(&self) -> &Endpoint {
         &self.endpoint

@@ -20,7 +20,6 @@ use std::time::{Duration, Instant};
 /// Bytes of the registrar's reason phrase that are kept.
 const REASON_BYTES: usize = 64;
 
-/// An account at a registrar, and the address that calls to it go to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
     /// The registrar; the Request-URI of each REGISTER.
@@ -33,16 +32,12 @@ pub struct Account {
     pub learns_realm: bool,
     /// The address to be registered.
     pub contact: Uri,
-    /// Call-ID of every REGISTER.
     pub call_id: String,
-    /// Lifetime asked for in seconds.
     pub expires_s: u32,
 }
 
-/// How the registration stands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RegistrationState {
-    /// The registrar has our address.
     pub is_registered: bool,
     /// The last attempt failed.
     pub is_failing: bool,
@@ -67,7 +62,6 @@ enum Step {
     Gone,
 }
 
-/// The registration of one account.
 #[derive(Debug)]
 pub struct Registrant {
     account: Account,
@@ -115,7 +109,6 @@ impl Registrant {
         }
     }
 
-    /// How the registration stands.
     #[must_use]
     pub fn state(&self) -> &RegistrationState {
         &self.state
@@ -406,7 +399,6 @@ impl Registrant {
     }
 }
 
-/// A response in words.
 fn words(response: &Response) -> String {
     let status = format!("{} {}", response.status, cut(&response.reason));
     let details = [HeaderName::Warning, HeaderName::Reason];

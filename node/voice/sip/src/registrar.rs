@@ -11,7 +11,6 @@ use std::net::SocketAddr;
 /// One Contact of a REGISTER.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContactBinding {
-    /// The contact.
     pub uri: Uri,
     /// Requested lifetime in seconds; 0 removes.
     pub expires_s: u32,
@@ -19,14 +18,12 @@ pub struct ContactBinding {
     pub q: u16,
     /// `+sip.instance`, without its quotes.
     pub instance: Option<String>,
-    /// `reg-id`.
     pub reg_id: Option<u32>,
     /// The phone only checks whether this server answers (`cisco-keep-alive`); do not store the
     /// binding.
     pub is_check: bool,
 }
 
-/// The request of a REGISTER.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RegisterRequest {
     /// No Contact: the phone only asks for the list of bindings.
@@ -37,14 +34,12 @@ pub enum RegisterRequest {
     Update(Vec<ContactBinding>),
 }
 
-/// Limits for the lifetime of a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExpiryBounds {
     /// Shortest lifetime in seconds; a shorter one is refused with 423.
     pub min_s: u32,
     /// Longest lifetime; a longer one is shortened.
     pub max_s: u32,
-    /// Lifetime when none is asked for.
     pub default_s: u32,
 }
 
@@ -62,7 +57,6 @@ impl ExpiryBounds {
     }
 }
 
-/// Why a REGISTER is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RegisterError {
@@ -81,7 +75,6 @@ pub enum RegisterError {
 }
 
 impl RegisterError {
-    /// The status to answer with.
     #[must_use]
     pub fn status(self) -> u16 {
         match self {

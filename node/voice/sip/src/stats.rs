@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! causes {
     ($($variant:ident $name:literal $why:literal),* $(,)?) => {
-        /// The reason why a message or connection was dropped.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum DropReason {
@@ -14,7 +13,6 @@ macro_rules! causes {
         }
 
         impl DropReason {
-            /// Every cause.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
             /// The cause as a metric label.
@@ -47,7 +45,6 @@ causes! {
     BadFrame "bad_frame" "Framing error; the connection was closed.",
 }
 
-/// Counters of one endpoint.
 #[derive(Debug, Default)]
 pub struct Stats {
     received: AtomicU64,
@@ -70,19 +67,16 @@ impl Stats {
         }
     }
 
-    /// Messages received.
     #[must_use]
     pub fn received_total(&self) -> u64 {
         self.received.load(Ordering::Relaxed)
     }
 
-    /// Messages sent.
     #[must_use]
     pub fn sent_total(&self) -> u64 {
         self.sent.load(Ordering::Relaxed)
     }
 
-    /// Drops of one cause.
     #[must_use]
     pub fn dropped_total(&self, cause: DropReason) -> u64 {
         self.dropped

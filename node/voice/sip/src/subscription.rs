@@ -11,7 +11,6 @@ use std::fmt::Write;
 /// Bytes of an Event header that is kept; a longer one is refused.
 const EVENT_BYTES_MAX: usize = 128;
 
-/// An event package that phones can subscribe to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventPackage {
     /// `dialog`: what busy lamps show.
@@ -43,7 +42,6 @@ impl EventPackage {
         }
     }
 
-    /// The type of its documents.
     #[must_use]
     pub fn content_type(self) -> &'static str {
         match self {
@@ -68,7 +66,6 @@ impl EventPackage {
     }
 }
 
-/// How a subscription stands when a phone is told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SubscriptionState {
     /// It lasts for so many seconds.
@@ -104,12 +101,10 @@ pub fn notify(
     request
 }
 
-/// A call of the watched phone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedDialog {
     /// Tells it from the others of the document.
     pub id: String,
-    /// The phone began the call.
     pub is_initiator: bool,
     /// The phone rings; otherwise the call was answered.
     pub is_ringing: bool,
@@ -188,13 +183,9 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
 pub enum Presence {
     /// No phone is there.
     Away,
-    /// Free to take a call.
     Free,
-    /// A phone rings.
     Rings,
-    /// On DND.
     Dnd,
-    /// In a call.
     Talks,
 }
 

@@ -63,24 +63,19 @@ pub(crate) enum TransactionTimer {
     Forget,
 }
 
-/// Purpose of a leg's timer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LegTimer {
-    /// Send our 2xx again.
     RetransmitOk,
-    /// The ACK for our 2xx is overdue.
     AckOverdue,
     /// Repeat the last provisional response (RFC 3261 §13.3.1.1).
     Provisional,
     /// Send our reliable provisional response again (RFC 3262 §3).
     RepeatReliable,
-    /// The PRACK for it is overdue.
     PrackOverdue,
     /// The final response to a cancelled INVITE is overdue.
     CancelOverdue,
     /// Retry a refused re-INVITE.
     Glare,
-    /// Send a session refresh.
     Refresh,
     /// The peer's session refresh is overdue.
     Expire,

@@ -40,7 +40,6 @@ impl std::fmt::Debug for TokenKey {
 }
 
 impl TokenKey {
-    /// A key shared by the nodes of one cluster.
     #[must_use]
     pub fn new(key: &[u8; 32]) -> Self {
         Self {
@@ -84,19 +83,16 @@ impl TokenKey {
         format!("s{}", hex::encode(self.mac(&parts.join("\n"))))
     }
 
-    /// The leg of one of our tags.
     #[must_use]
     pub fn from_tag(&self, tag: &str) -> Option<LegToken> {
         self.open("t", tag, false)
     }
 
-    /// The leg of one of our Call-IDs.
     #[must_use]
     pub fn from_call_id(&self, call_id: &str) -> Option<LegToken> {
         self.open("c", call_id, false)
     }
 
-    /// The leg of one of our branches.
     #[must_use]
     pub fn from_branch(&self, branch: &str) -> Option<LegToken> {
         self.open(BRANCH_COOKIE, branch, true)

@@ -31,7 +31,6 @@ use crate::trunk::registration;
 /// The first byte of a message between actors.
 const TAG: u8 = b'A';
 
-/// Starts the actor host for the state of `shared`.
 pub(crate) async fn start(
     shared: &Arc<Shared>,
     wakes: &WakeHub,

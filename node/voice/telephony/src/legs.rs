@@ -90,7 +90,6 @@ use crate::security::guests::{GuestPermit, GuestRejection};
 use crate::signalling::admission::CallPermits;
 use crate::signalling::late_notice::{self, LateNotice};
 
-/// The legs of this node.
 #[derive(Default)]
 pub struct LegTable {
     /// Entries are large. In a box they stay where they are when the table grows.
@@ -112,7 +111,6 @@ pub struct LegTable {
     added: tokio::sync::Notify,
 }
 
-/// One leg.
 pub(super) struct LegEntry {
     call: CallId,
     /// The service address that faces the far end.
@@ -144,11 +142,9 @@ pub(super) struct LegEntry {
     goes_on: Option<oneshot::Sender<PlayToken>>,
     /// The far end hears a mix, even if only of one other.
     pub(super) mixed: bool,
-    /// How it sounds.
     pub(super) sound: LegAudioMonitor,
     /// Anything has come from the far end: sound, a key, or a report about our sound.
     is_heard_of: bool,
-    /// How its sound is encrypted.
     secured: srtp::LegSrtpState,
     /// True for music that does not play yet: its file may still have to come to this node.
     missing: bool,
@@ -201,7 +197,6 @@ pub(super) struct LegEntry {
 }
 
 impl LegTable {
-    /// Adds an entry for the leg of a caller whose call is committed.
     pub fn insert_incoming(
         &self,
         leg: LegId,
@@ -262,7 +257,6 @@ impl LegTable {
         goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
     }
 
-    /// The call a leg belongs to.
     pub fn call_of(&self, leg: LegId) -> Option<CallId> {
         self.legs.lock().get(&leg).map(|entry| entry.call)
     }
@@ -292,7 +286,6 @@ impl LegTable {
         entry.sip.clone().filter(|_| awaits_ack)
     }
 
-    /// The SIP leg of an entry.
     pub(super) fn sip_leg(&self, leg: LegId) -> Option<Leg> {
         self.legs.lock().get(&leg)?.sip.clone()
     }
@@ -405,7 +398,6 @@ impl LegEntry {
         }
     }
 
-    /// The facts of an answer, for the call actor.
     pub(super) fn answer_details(&self, vault: &Vault) -> LegAnswer {
         let dialog = self.sip.as_ref().and_then(Leg::dialog);
         LegAnswer {
@@ -600,13 +592,11 @@ pub(super) fn log_leg_error(leg: LegId, result: Result<(), strowger_sip::leg::Le
     }
 }
 
-/// The legs of this node, as call actors use them.
 pub struct NodeLegs {
     shared: Arc<Shared>,
 }
 
 impl NodeLegs {
-    /// The legs of this node.
     pub fn new(shared: Arc<Shared>) -> Self {
         Self { shared }
     }

@@ -72,37 +72,27 @@ use crate::trunk::{
 /// Creates a state machine. The composition root supplies it, so that an edit to a rule does not rebuild this crate.
 pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
 
-/// Everything that telephony needs at its start.
 pub struct TelephonyDeps {
-    /// This node.
     pub node: NodeId,
     /// Address of its API and cluster ports, as announced.
     pub address: IpAddr,
-    /// Agreement and storage.
     pub cluster: Cluster,
-    /// The replicated state.
     pub state: SharedState,
     /// For the private state machine that places emergency calls without quorum.
     pub new_machine: NewMachine,
-    /// Wake-ups of the state.
     pub wakes: WakeHub,
-    /// The alarms of this node.
     pub conditions: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
     pub sounds: Arc<AudioCache>,
-    /// Speaks texts.
     pub voices: Arc<TtsEngine>,
-    /// SIP endpoint settings.
     pub sip: EndpointConfig,
-    /// RTP engine settings.
     pub media: EngineConfig,
     /// SIP ports bound on every service address.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
     pub shown: tls::TrunkClientCert,
-    /// The disk of the node's data.
     pub disk: Arc<DiskWatch>,
     /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
     pub name_servers: Vec<SocketAddr>,
@@ -112,21 +102,15 @@ pub struct TelephonyDeps {
     pub witness: bool,
     /// Its failure domain.
     pub zone: Option<String>,
-    /// The archive of recordings.
     pub archive: Option<Arc<Archive>>,
 }
 
-/// Shared by all parts of telephony on this node.
 pub struct Shared {
-    /// This node.
     pub node: NodeId,
     /// Address of its API and cluster ports, as announced.
     pub address: IpAddr,
-    /// Agreement and storage.
     pub cluster: Cluster,
-    /// The replicated state.
     pub state: SharedState,
-    /// Proposes commands.
     pub commands: CommandClient,
     /// The conditions of this node that operators are to know.
     pub conditions: NodeAlarms,
@@ -134,17 +118,12 @@ pub struct Shared {
     pub vault: Arc<Vault>,
     /// Prompts and music.
     pub sounds: Arc<AudioCache>,
-    /// Speaks texts.
     pub voices: Arc<TtsEngine>,
     /// The announcements that are part of the program.
     pub speech: SystemPrompts,
-    /// RTP.
     pub engine: Engine,
-    /// Records calls.
     pub recorder: Recorder,
-    /// The recordings of this node.
     pub recordings: Arc<Recordings>,
-    /// The call limiter.
     pub limiter: CallLimiter,
     /// New calls that wait for their commit.
     pub arriving: ArrivalLimiter,
@@ -188,15 +167,12 @@ pub struct Shared {
     pub look_ups: Arc<Lookups>,
     /// Voice bots and listen-only streams.
     streams: streams::Streams,
-    /// SIP ports.
     pub ports: SipPorts,
     /// The certificate shown to carriers that ask for one.
     pub shown: tls::TrunkClientCert,
-    /// The legs of this node.
     pub legs: LegTable,
     /// Legs whose far ends send no audio.
     pub silent: rtp_timeout::RtpTimeouts,
-    /// How calls sound.
     pub quality: quality::AudioQualityTracker,
     /// Events of SIP legs. The sender may not wait, so the channel has no bound of its own: the
     /// events of each leg are bounded, and so is the number of legs.
@@ -205,7 +181,6 @@ pub struct Shared {
     pub released: mpsc::Sender<LegId>,
     /// Orphaned legs that this node has told, as long as their rows exist.
     pub told: parking_lot::Mutex<std::collections::BTreeSet<LegId>>,
-    /// The disk of the node's data.
     pub disk: Arc<DiskWatch>,
     /// Service addresses this process put on the machine's interfaces.
     pub interfaces: Arc<interface::Interfaces>,
@@ -235,17 +210,14 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Signalling.
     pub fn endpoint(&self) -> Option<&Endpoint> {
         self.endpoint.get()
     }
 
-    /// All actors of this node.
     pub fn actors(&self) -> Option<&Arc<ActorHost>> {
         self.actors.get()
     }
 
-    /// Call actors.
     pub fn call_registry(&self) -> Option<&CallRegistry> {
         self.call_registry.get()
     }
@@ -282,23 +254,19 @@ impl Shared {
     }
 }
 
-/// Telephony of this node, running. Cheap to clone.
 #[derive(Clone)]
 pub struct Telephony {
     shared: Arc<Shared>,
 }
 
-/// Why telephony did not start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The RTP engine refused.
     #[error("the RTP engine cannot start: {0}")]
     Media(#[from] strowger_media::StartError),
     /// A thread for recordings could not be started.
     #[error("the recorder cannot start: {0}")]
     Recorder(#[from] std::io::Error),
-    /// The actor system refused.
     #[error("the call actors cannot start: {0}")]
     Actors(#[from] Box<ractor::SpawnErr>),
 }

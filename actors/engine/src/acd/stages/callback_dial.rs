@@ -100,7 +100,6 @@ impl Engine {
         }
     }
 
-    /// Says that an attempt begins.
     pub(crate) fn emit_callback_dialled(
         &mut self,
         row: &CallbackRow,
@@ -115,7 +114,6 @@ impl Engine {
         self.event("callback.dialled", row.id, fields);
     }
 
-    /// Rings the customer of a callback.
     pub(crate) fn dial_customer(&mut self, id: CallId, row: &CallbackRow) -> Result<(), Cause> {
         let Some(extension) = row.from.extension.clone() else {
             let dialled = self.dial_out(id, None);

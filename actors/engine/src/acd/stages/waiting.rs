@@ -62,7 +62,6 @@ impl StageHandler for Waiting {
 }
 
 impl Engine {
-    /// An agent to whom the caller was offered has answered.
     fn agent_answered(&mut self, id: CallId, leg: LegId, agent: AgentId) {
         let announcement = self
             .queue_and_position(id)
@@ -100,13 +99,11 @@ impl Engine {
         self.offer_rejected(&call, &key, rejection_cause(&call, agent, cause));
     }
 
-    /// True while a waiting caller is offered to this agent.
     fn is_offered_to(&self, id: CallId, agent: &AgentId) -> bool {
         let visit = self.state.calls.visit(id);
         visit.is_some_and(|visit| visit.offer_to(agent).is_some())
     }
 
-    /// A caller may have waited as long as the queue allows.
     pub(crate) fn wait_due(&mut self, id: CallId) {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;

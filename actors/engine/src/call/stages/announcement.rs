@@ -23,7 +23,6 @@ impl PlaybackStage for FinalAnnouncement {
 }
 
 impl Engine {
-    /// Tells a caller something, after which the call ends.
     pub(crate) fn announce_and_hang_up(
         &mut self,
         id: CallId,

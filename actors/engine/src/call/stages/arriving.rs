@@ -36,7 +36,6 @@ impl StageHandler for AwaitingAck {
 }
 
 impl Engine {
-    /// The ACK has come: the caller enters the queue.
     fn enter_with_ack(&mut self, id: CallId, to: &AwaitingAck) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;

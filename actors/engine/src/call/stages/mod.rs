@@ -55,7 +55,6 @@ pub(crate) trait StageHandler {
     /// The caller has heard all of the tone or announcement that ends the call.
     fn on_playback_finished(&self, _engine: &mut Engine, _call: CallId) {}
 
-    /// The caller has pressed a key.
     fn on_dtmf(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
 
     /// Something has come from the caller that the call awaits: sound, or the ACK of our answer.
@@ -102,7 +101,6 @@ pub(crate) fn handler(stage: &Stage) -> &dyn StageHandler {
     }
 }
 
-/// How a call ends whose caller has left before an answer.
 pub(crate) fn unanswered_ending(cause: Cause) -> (Disposition, Cause) {
     match cause.status {
         200 | 487 => (Disposition::Abandoned, Cause::CANCELLED),

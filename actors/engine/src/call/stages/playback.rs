@@ -26,7 +26,6 @@ pub(crate) trait PlaybackStage {
     /// A deadline of the call has passed: one of this stage, or of an earlier one.
     fn on_timeout(&self, _engine: &mut Engine, _call: CallId) {}
 
-    /// The caller has pressed a key.
     fn on_digit(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
 }
 

@@ -34,7 +34,6 @@ use strowger_state::statistics::QueueContact;
 
 use crate::Engine;
 
-/// How a call enters a queue.
 struct Entry {
     greeting: Option<BlobId>,
     music: Option<BlobId>,
@@ -771,7 +770,6 @@ impl Engine {
         }
     }
 
-    /// A caller comes to a queue by its number.
     pub(crate) fn arrive_in_queue(
         &mut self,
         id: CallId,
@@ -938,7 +936,6 @@ impl Engine {
     }
 }
 
-/// True if this extension has forwarded the call.
 pub(crate) fn is_forwarder(forwarded: Option<&ForwardInfo>, extension: &Extension) -> bool {
     let forwarders = forwarded.map(ForwardInfo::forwarders).unwrap_or_default();
     forwarders.iter().any(|one| one.by == *extension)

@@ -201,7 +201,6 @@ impl Engine {
             || call.is_some_and(|call| self.live_agent_leg(call, agent).is_some())
     }
 
-    /// Forgets drafts about talks with somebody who is erased.
     pub(crate) fn erase_drafts(&mut self, tenant: &TenantId, person: &DataSubject) {
         let is_theirs = |agent: &AgentRow| {
             let work = &agent.workplace;

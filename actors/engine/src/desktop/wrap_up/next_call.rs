@@ -83,7 +83,6 @@ impl Engine {
         }
     }
 
-    /// The task for which a call is or was made.
     fn task_in(&self, rows: &dyn Rows, id: CallId) -> Option<CallTask> {
         if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
             return call.task.clone();

@@ -168,7 +168,6 @@ impl Engine {
         }
     }
 
-    /// A deadline of a caller who speaks may have passed.
     pub(crate) fn voice_capture_due(&mut self, id: CallId, speaking: Option<VoiceCapture>) {
         let due = speaking.filter(|speaking| speaking.until <= self.state.meta.now);
         let call = self.state.calls.get(&id);

@@ -12,7 +12,6 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 use crate::call::stages::StageHandler;
 
-/// How an abandoned call ends.
 pub(super) const ABANDONED: (Disposition, Cause) = (Disposition::Abandoned, Cause::NORMAL);
 /// The first RTP packet leaves within one packet time of the start of playback.
 const PACKET_MS: u64 = 20;

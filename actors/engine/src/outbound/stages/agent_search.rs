@@ -13,7 +13,6 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// A person has answered a call without an agent.
     pub(crate) fn start_agent_search(&mut self, id: CallId) {
         let callee = self.state.calls.get(&id).and_then(CallRow::callee);
         if let Some(answered_at) = callee.and_then(|leg| leg.answered_at) {

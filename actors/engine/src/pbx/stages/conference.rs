@@ -98,7 +98,6 @@ impl Engine {
         true
     }
 
-    /// Calls somebody who is to talk with the parties of this call.
     pub(crate) fn add_party(&mut self, id: CallId, by: &Caller, to: &str) -> Result<(), Cause> {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
@@ -246,7 +245,6 @@ impl Engine {
         true
     }
 
-    /// A party of a talk of several has hung up.
     fn leaves_conference(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;

@@ -153,7 +153,6 @@ impl Engine {
         }
     }
 
-    /// Somebody has typed the PIN of a room, or another one.
     pub(crate) fn room_pin_entered(&mut self, id: CallId, leg: LegId, is_right: bool) {
         if self.hot_desk_pin_entered(id, leg, is_right).is_some() {
             return;
@@ -193,13 +192,11 @@ impl Engine {
         }
     }
 
-    /// The call in which others are in this room.
     fn call_in_room(&self, tenant: &TenantId, room: &str) -> Option<&CallRow> {
         let is_there = |call: &&CallRow| call.tenant == *tenant && call.room() == Some(room);
         self.state.calls.values().find(is_there)
     }
 
-    /// The first party of a call gets into its room.
     fn enter_room(&mut self, id: CallId, is_moderator: bool) {
         let Some(call) = self.state.calls.get(&id) else {
             return;

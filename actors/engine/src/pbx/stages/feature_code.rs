@@ -20,7 +20,6 @@ use crate::call::stages::playback::PlaybackStage;
 impl PlaybackStage for FeatureCodeReport {}
 
 impl Engine {
-    /// Carries out a feature code for this extension, or for the agent who works there.
     pub(crate) fn run_feature_code(
         &mut self,
         id: CallId,
@@ -81,7 +80,6 @@ impl Engine {
         }
     }
 
-    /// Carries out a code that concerns the agent at a phone.
     fn agents_code(
         &mut self,
         code: &FeatureCode,

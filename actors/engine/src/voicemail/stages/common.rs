@@ -24,7 +24,6 @@ pub(crate) trait MailboxStage: Sized {
     /// The greeting that the caller records; `None` for a message.
     fn recorded_greeting(&self) -> Option<GreetingKind>;
 
-    /// The mailbox.
     fn mailbox(&self) -> &MailboxName;
 
     /// The same stage, in which the caller speaks, and hears this meanwhile.

@@ -139,7 +139,6 @@ impl Engine {
         }
     }
 
-    /// The caller is told whether the message is saved.
     pub(crate) fn announce_deposit_result(
         &mut self,
         id: CallId,

@@ -30,7 +30,6 @@ impl CallRow {
         self.answer_first_leg();
     }
 
-    /// Notes which extensions have forwarded the call to its queue.
     pub fn set_forwarders(&mut self, by: Vec<Extension>) {
         if let Stage::Arriving(arriving) = &mut self.stage {
             arriving.forwarded_by = by;

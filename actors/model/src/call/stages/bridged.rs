@@ -9,7 +9,6 @@ use crate::call_state::CallState;
 use crate::ids::LegId;
 
 impl Stage {
-    /// The caller and the far end of this leg hear each other.
     pub fn bridged(far: LegId) -> Self {
         Self::Bridged(Bridged { far })
     }

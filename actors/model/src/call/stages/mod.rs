@@ -17,10 +17,8 @@ use crate::call_state::CallState;
 
 /// What follows from a stage's data alone, without the rest of the state.
 pub trait StageView {
-    /// The state of the call, as lists name it.
     fn state(&self, call: &CallRow) -> CallState;
 
-    /// The audio that a leg should hear.
     fn audio(&self, _call: &CallRow, _leg: &LegRow, _observed: &CallObserved) -> Audio {
         Audio::Silence
     }
@@ -84,7 +82,6 @@ impl Stage {
 }
 
 impl CallRow {
-    /// Its state, as lists name it.
     pub fn state(&self) -> CallState {
         self.stage.view().state(self)
     }

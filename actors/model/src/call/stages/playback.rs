@@ -7,7 +7,6 @@ use crate::call_state::CallState;
 
 /// A stage in which only the caller hears audio. It survives failover.
 pub(crate) trait PlaybackAudio {
-    /// The audio that the caller hears.
     fn playback_audio(&self, call: &CallRow, observed: &CallObserved) -> Audio;
 }
 

@@ -9,7 +9,6 @@ use crate::pbx::ring_group::GroupRing;
 use crate::time::TimeMs;
 
 impl Stage {
-    /// Phones of the dialled party ring, until `until` at the latest.
     pub fn ringing(until: TimeMs) -> Self {
         Self::Ringing(Ringing {
             until,
@@ -17,7 +16,6 @@ impl Stage {
         })
     }
 
-    /// Members of a ring group ring, until `until` at the latest.
     pub fn ringing_group(until: TimeMs, group: GroupRing) -> Self {
         let group = Some(group);
         Self::Ringing(Ringing {
@@ -36,7 +34,6 @@ impl Ringing {
 }
 
 impl CallRow {
-    /// The state of a call that rings.
     pub fn ringing(&self) -> Option<&Ringing> {
         match &self.stage {
             Stage::Ringing(ringing) => Some(ringing),

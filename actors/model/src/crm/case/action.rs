@@ -22,9 +22,7 @@ use crate::time::TimeMs;
 
 /// The job target of actions that need no other system.
 pub const INTERNAL_TARGET: &str = "internal";
-/// The prefix of a webhook's job target.
 pub const WEBHOOK_TARGET: &str = "webhook:";
-/// The prefix of a lookup's job target.
 pub const LOOKUP_TARGET: &str = "look_up:";
 /// The variables of every case type.
 pub const VARIABLES: [&str; 13] = [
@@ -80,10 +78,8 @@ named_enum! {
     }
 }
 
-/// What an action does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaseEffect {
-    /// Reassigns the case.
     Assign(CaseOwner),
     /// Moves it to this step.
     Step(String),
@@ -95,7 +91,6 @@ pub enum CaseEffect {
     Task(CampaignName),
     /// Queries a lookup.
     Lookup(LookUpName),
-    /// Posts the case to a webhook.
     Webhook(WebhookName),
 }
 
@@ -129,7 +124,6 @@ impl CaseEffect {
     }
 }
 
-/// An action of a case type.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseAction {
     /// Unique within the case type.
@@ -144,7 +138,6 @@ pub struct CaseAction {
     /// The values that the case must have at the trigger.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub when: BTreeMap<String, String>,
-    /// What it does.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub effect: CaseEffect,
     /// The template of a message's recipient; `None` for the customer.
@@ -242,12 +235,10 @@ impl CaseSpec {
     }
 }
 
-/// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ActionResult {
     /// With the id of the message or task, if it made one.
     Done(String),
-    /// With the reason why there was nothing to do.
     Skipped(String),
 }
 
@@ -257,7 +248,6 @@ pub struct ActionRun {
     /// Minted at the trigger.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub id: u64,
-    /// The action's name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub action: String,
     /// The target of its job queue.
@@ -275,7 +265,6 @@ pub struct ActionRun {
 }
 
 impl ActionRun {
-    /// The queue of its job.
     pub fn queue(&self) -> QueueId {
         QueueId::new(JobKind::Case, &self.target)
     }

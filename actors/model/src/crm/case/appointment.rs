@@ -24,7 +24,6 @@ pub const BOOKING_HEADER: &str = "booking";
 /// A place that takes appointments.
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StationSpec {
-    /// The display name.
     pub title: String,
     /// The business hours that are divided into slots, in their own time zone.
     #[default(HoursName::from(""))]
@@ -72,23 +71,17 @@ named_enum! {
 pub struct Appointment {
     /// The station, which may have left the site since.
     pub station: String,
-    /// The start of its slot.
     pub start: TimeMs,
-    /// The end of its slot.
     pub end: TimeMs,
     /// The start in the station's time zone, as the customer was told it.
     pub local_start: String,
-    /// The state.
     pub state: AppointmentState,
     /// When it was first booked.
     pub booked_at: TimeMs,
-    /// How often it was moved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rescheduled: u32,
-    /// When the reminder is due.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub remind_at: Option<TimeMs>,
-    /// When it becomes a no-show.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub no_show_at: Option<TimeMs>,
 }
@@ -100,36 +93,27 @@ impl Appointment {
     }
 }
 
-/// A slot to book.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppointmentSlot {
-    /// The station.
     pub station: String,
-    /// The start.
     pub start: TimeMs,
     /// The start in the station's time zone, such as `2027-01-04 09:00`.
     pub local_start: String,
 }
 
-/// A change of a case's appointment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AppointmentChange {
-    /// Books one.
     Book(AppointmentSlot),
     /// Moves the booked one. It keeps its slot if that is refused.
     Reschedule(AppointmentSlot),
-    /// Cancels it.
     Cancel,
     /// Records that it took place. This also corrects a no-show.
     Complete,
-    /// Records a no-show.
     NoShow,
 }
 
-/// Why an appointment change is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum AppointmentError {
-    /// The capacity is used up.
     #[error("the slot is fully booked")]
     SlotFull,
     /// The slot is not in the future.
@@ -138,7 +122,6 @@ pub enum AppointmentError {
     /// A case has one booking at a time.
     #[error("the case already has an appointment: reschedule it, cancel it or record its outcome")]
     AlreadyBooked,
-    /// There is nothing to change.
     #[error("the case has no booked appointment")]
     NotBooked,
     /// An outcome before the slot.

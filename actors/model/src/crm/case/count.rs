@@ -50,19 +50,15 @@ impl CountBy {
     }
 }
 
-/// Cases of one day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DayCount {
-    /// Those that were opened on it.
     pub opened: u64,
-    /// Those that were closed on it, and are.
     pub closed: u64,
 }
 
 /// Cases with one name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseCount {
-    /// Those that are open now.
     pub open: u64,
     /// Of these, those that should have been closed already.
     pub overdue: u64,

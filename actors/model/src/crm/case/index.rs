@@ -18,29 +18,23 @@ pub const PLACE_BYTES: usize = 17;
 /// Places read at once.
 pub(super) const PAGE: usize = 256;
 
-/// A list of cases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CaseList {
-    /// All of a tenant.
     All,
     /// Those for which a customer waits.
     Customer(CustomerId),
     /// Those of an owner, or of nobody.
     Owner(Option<CaseOwner>),
-    /// Those of a kind.
     Kind(KindName),
-    /// Those for a client company.
     Client(ClientName),
     /// Those whose first call came through this queue.
     Queue(QueueName),
     /// Those of a caller of whom only the number is known, and proven.
     Number(E164),
-    /// Those with this external ID.
     External(String),
 }
 
 impl CaseList {
-    /// The beginning of its keys.
     fn prefix(&self, tenant: &TenantId) -> Vec<u8> {
         let (letter, name) = match self {
             Self::All => (b'a', String::new()),
@@ -98,13 +92,11 @@ pub(super) fn id_of(key: &[u8]) -> Option<CaseId> {
     Some(CaseId(u64::from_be_bytes(id.try_into().ok()?)))
 }
 
-/// Key of a case.
 pub fn case_key(tenant: &TenantId, id: CaseId) -> Vec<u8> {
     let tenant = tenant.as_str().as_bytes();
     [tenant, &[0], &id.0.to_be_bytes()].concat()
 }
 
-/// The case with this id.
 pub fn read_case(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: CaseId) -> Option<Case> {
     decode_row(&rows.get(Table::Case, &case_key(tenant, id))?)
 }
@@ -150,7 +142,6 @@ fn of_call(tenant: &TenantId, call: CallId) -> Vec<u8> {
     named(tenant, b'l', &call.to_string())
 }
 
-/// The cases that name a call.
 pub fn cases_of_call(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -209,7 +200,6 @@ pub fn next_timer(
 /// Cases that are counted together.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CaseSubset {
-    /// Those that are open.
     Open,
     /// Those that were opened from one time on and before another one.
     Opened(TimeMs, TimeMs),
@@ -258,7 +248,6 @@ pub(super) fn for_each_case(
     }
 }
 
-/// The cases that somebody looks for.
 #[derive(Clone, Debug, Default)]
 pub struct CaseSearch {
     /// The lists that are read as one; a case in several of them is found once.
@@ -273,7 +262,6 @@ pub struct CaseSearch {
     pub look_at: usize,
 }
 
-/// The cases that were found.
 #[derive(Clone, Debug, Default)]
 pub struct CaseMatches {
     /// In the order of the lists.
@@ -308,7 +296,6 @@ impl CaseSearch {
     }
 }
 
-/// Finds cases for which `is_meant` holds.
 pub fn find_cases(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

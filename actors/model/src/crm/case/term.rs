@@ -43,7 +43,6 @@ impl SlaUnit {
 pub struct SlaDuration {
     /// So many of them; at least one.
     pub count: u32,
-    /// The unit.
     pub unit: SlaUnit,
 }
 
@@ -55,13 +54,11 @@ impl fmt::Display for SlaDuration {
 }
 
 impl SlaDuration {
-    /// So many days.
     pub const fn days(count: u32) -> Self {
         let unit = SlaUnit::Day;
         Self { count, unit }
     }
 
-    /// So many hours.
     pub const fn hours(count: u32) -> Self {
         let unit = SlaUnit::Hour;
         Self { count, unit }
@@ -79,7 +76,6 @@ impl SlaDuration {
         (term.as_ms() <= limits::CASE_TERM_MS).then_some(term)
     }
 
-    /// Its length by the clock, ms.
     pub fn as_ms(self) -> u64 {
         u64::from(self.count) * self.unit.ms()
     }

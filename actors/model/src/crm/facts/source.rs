@@ -90,7 +90,6 @@ impl FormulaSource for CustomerFacts<'_> {
     }
 }
 
-/// A record of a customer.
 struct RecordFacts<'f> {
     facts: &'f CustomerFacts<'f>,
     record: &'f Record,
@@ -329,7 +328,6 @@ impl FormulaSchema for Site {
 }
 
 impl Site {
-    /// The clock by which the company has its days, at this time.
     pub fn clock(&self, now: TimeMs) -> ZonedClock<'_> {
         ZonedClock {
             now,

@@ -7,51 +7,42 @@ use super::lexer::quote_identifier;
 use super::value::{Value, quoted};
 use crate::time::TimeMs;
 
-/// A part of a formula, and its place in the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ExprNode {
     /// Letters before it.
     pub at: usize,
-    /// The part.
     pub expr: Expr,
 }
 
-/// The kinds of parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Expr {
     /// A value that is written in the formula.
     Known(Value<'static>),
-    /// The present day.
     Today,
-    /// The present time.
     Now,
     /// A field of the customer, or of the record that is looked at.
     Field(String),
     /// How long ago the record happened.
     Age,
-    /// True if its part is not.
     Not(Box<ExprNode>),
-    /// True if all of these are.
     All(Vec<ExprNode>),
     /// True if one of these is.
     Either(Vec<ExprNode>),
-    /// Two values are compared.
     Compare(Box<Comparison>),
-    /// A value is looked for among others.
     Among(Box<InList>),
     /// Asks whether there is a value.
-    Missing { of: Box<ExprNode>, is_not: bool },
+    Missing {
+        of: Box<ExprNode>,
+        is_not: bool,
+    },
     /// Values are added or multiplied, from left to right.
     Reckon(Box<ExprNode>, Vec<ArithStep>),
-    /// One of two parts, as a condition says.
     Choose(Box<IfExpr>),
-    /// A function of values.
     Call(Function, Vec<ExprNode>),
     /// A function of records.
     Records(Box<AggregateExpr>),
 }
 
-/// Two values that are compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Comparison {
     pub left: ExprNode,
@@ -59,7 +50,6 @@ pub(super) struct Comparison {
     pub right: ExprNode,
 }
 
-/// How two values are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CompareOp {
     Equal,
@@ -87,7 +77,6 @@ impl fmt::Display for CompareOp {
     }
 }
 
-/// A value that is looked for in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct InList {
     pub value: ExprNode,
@@ -96,14 +85,12 @@ pub(super) struct InList {
     pub list: Vec<ExprNode>,
 }
 
-/// A value that is added or multiplied to those before it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ArithStep {
     pub sign: ArithOp,
     pub part: ExprNode,
 }
 
-/// How values are put together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ArithOp {
     Plus,
@@ -131,7 +118,6 @@ pub(super) struct IfExpr {
     pub otherwise: ExprNode,
 }
 
-/// A function of values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     DaysSince,
@@ -142,7 +128,6 @@ pub(super) enum Function {
 }
 
 impl Function {
-    /// Every function of values, by its name.
     pub const ALL: [(&'static str, Self); 7] = [
         ("days_since", Self::DaysSince),
         ("year", Self::Part(DatePart::Year)),
@@ -153,7 +138,6 @@ impl Function {
         ("round", Self::Round),
     ];
 
-    /// How many values it takes at most.
     pub fn max_args(self) -> usize {
         match self {
             Self::DaysSince | Self::Part(_) => 1,
@@ -167,7 +151,6 @@ impl Function {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AggregateExpr {
     pub fold: AggregateFn,
-    /// The kind of records.
     pub kind: String,
     /// Their field that is looked at; empty where they are only counted.
     pub field: String,
@@ -175,7 +158,6 @@ pub(super) struct AggregateExpr {
     pub only: Option<ExprNode>,
 }
 
-/// Makes one value of many records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AggregateFn {
     Count,
@@ -185,7 +167,6 @@ pub(super) enum AggregateFn {
 }
 
 impl AggregateFn {
-    /// Every such function, by its name.
     pub const ALL: [(&'static str, Self); 4] = [
         ("count", Self::Count),
         ("sum", Self::Sum),
@@ -194,7 +175,6 @@ impl AggregateFn {
     ];
 }
 
-/// The name of a function in its table.
 fn name_of<T: PartialEq>(table: &[(&'static str, T)], wanted: &T) -> &'static str {
     let found = table.iter().find(|(_, known)| known == wanted);
     found.map_or("", |(name, _)| name)

@@ -11,14 +11,12 @@ use super::value::{Value, quoted, truncate};
 use super::{FormulaError, FormulaSchema, Type};
 use crate::nearest::nearest;
 
-/// The faults of a formula that may have any value.
 pub(super) fn check_value(root: &ExprNode, names: &dyn FormulaSchema) -> Vec<FormulaError> {
     let mut check = Check::new(names);
     check.part(root);
     check.found()
 }
 
-/// The faults of a formula that has to be a condition.
 pub(super) fn check_condition(root: &ExprNode, names: &dyn FormulaSchema) -> Vec<FormulaError> {
     let mut check = Check::new(names);
     check.condition(root);
@@ -409,7 +407,6 @@ impl<'n> Check<'n> {
     }
 }
 
-/// A part and its type, if that is known.
 type Typed<'p> = (&'p ExprNode, Option<&'p Type>);
 
 /// The advice for somebody who compares values of these types, if it is for this order of them.

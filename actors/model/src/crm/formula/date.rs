@@ -11,11 +11,8 @@ use crate::ivr::value::parse_date;
 use crate::site::local_ms;
 use crate::time::TimeMs;
 
-/// Milliseconds of a minute.
 const MINUTE_MS: i64 = 60_000;
-/// Milliseconds of an hour.
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-/// Milliseconds of a day.
 const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// The day from which days are counted.
@@ -24,7 +21,6 @@ const FIRST: civil::Date = civil::date(1970, 1, 1);
 /// The time for which a formula is worked out, and the clock by which the company has its days.
 #[derive(Clone, Copy, Debug)]
 pub struct ZonedClock<'s> {
-    /// The time.
     pub now: TimeMs,
     /// How far the clock of the company is ahead of UTC, s, from each of these times on. Without any it shows
     /// UTC. [`Site::clock`](crate::site::Site::clock) gives those of a site.
@@ -36,7 +32,6 @@ pub struct ZonedClock<'s> {
 pub enum Date {
     /// A whole day: so many days after 1970-01-01, or before it if negative.
     Day(i32),
-    /// A point in time.
     Time(TimeMs),
 }
 
@@ -47,13 +42,11 @@ impl Date {
         parse_date(text.trim()).and_then(Self::from_civil)
     }
 
-    /// This day of the calendar.
     pub fn from_civil(day: civil::Date) -> Option<Self> {
         day_of(day).map(Self::Day)
     }
 }
 
-/// A length of time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Span {
     /// So many months; a year has twelve.
@@ -96,7 +89,6 @@ impl Span {
     }
 }
 
-/// A part of a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DatePart {
     Year,
@@ -105,14 +97,12 @@ pub(super) enum DatePart {
 }
 
 impl ZonedClock<'static> {
-    /// A clock that shows UTC.
     pub fn utc(now: TimeMs) -> Self {
         Self { now, offsets: &[] }
     }
 }
 
 impl ZonedClock<'_> {
-    /// The present day.
     pub(super) fn today(&self) -> Date {
         Date::Day(self.day(Date::Time(self.now)))
     }

@@ -27,7 +27,6 @@ impl Evaluator<'_> {
         matches!(self.eval(part, source), Value::YesNo(true))
     }
 
-    /// The value of a part.
     pub fn eval<'v>(&self, part: &'v ExprNode, source: &'v dyn FormulaSource) -> Value<'v> {
         match &part.expr {
             Expr::Known(value) => value.borrowed(),

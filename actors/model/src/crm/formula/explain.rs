@@ -39,7 +39,6 @@ impl fmt::Display for ExplanationLine {
     }
 }
 
-/// The lines that explain a formula.
 pub(super) fn explain(
     root: &ExprNode,
     work: &Evaluator<'_>,

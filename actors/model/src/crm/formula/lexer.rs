@@ -7,16 +7,13 @@ use super::FormulaError;
 use super::date::Date;
 use super::number::Number;
 
-/// A word or sign of a formula.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum FormulaToken {
     /// The name of a field, kind or function, or a word such as `and`.
     Name(String),
     /// A name in backticks, which never is one of the words of the language.
     Quoted(String),
-    /// A text in quotes.
     Text(String),
-    /// A number.
     Number(Number),
     /// A day such as `2026-12-24`.
     Date(Date),
@@ -24,10 +21,8 @@ pub(super) enum FormulaToken {
     Sign(&'static str),
 }
 
-/// A word and its place.
 #[derive(Clone, Debug)]
 pub(super) struct SpannedToken {
-    /// The word.
     pub word: FormulaToken,
     /// Letters before it.
     pub at: usize,
@@ -86,7 +81,6 @@ const OWN: [&str; 18] = [
     "now", "missing", "contains", "begins", "age",
 ];
 
-/// True if this is a word of the language.
 pub(super) fn is_keyword(word: &str) -> bool {
     OWN.iter().any(|own| own.eq_ignore_ascii_case(word))
 }
@@ -103,7 +97,6 @@ pub(super) fn quote_identifier(name: &str) -> String {
     }
 }
 
-/// The words of a text.
 pub(super) fn tokenize(text: &str) -> Result<Vec<SpannedToken>, FormulaError> {
     let letters: Vec<char> = text.chars().collect();
     let mut letters = Letters {

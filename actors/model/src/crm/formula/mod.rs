@@ -73,7 +73,6 @@ pub trait FormulaSchema {
 /// The type of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// Yes or no.
     YesNo,
     /// A number, or an amount of money.
     Number,
@@ -85,7 +84,6 @@ pub enum Type {
     Texts,
     /// A day or a time.
     Date,
-    /// A length of time.
     Span,
 }
 
@@ -94,13 +92,11 @@ pub fn is_reserved_word(name: &str) -> bool {
     lexer::is_keyword(name) && !name.eq_ignore_ascii_case("age")
 }
 
-/// Something in a formula that cannot be right.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("character {at}: {what}; {next}")]
 pub struct FormulaError {
     /// The place: a letter of the text, counted from 1.
     pub at: usize,
-    /// The fault.
     pub what: String,
     /// The advice for its author.
     pub next: String,
@@ -155,7 +151,6 @@ impl Formula {
         })
     }
 
-    /// Its text, as it was written.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -165,7 +160,6 @@ impl Formula {
         self.work(clock).eval(&self.root, source)
     }
 
-    /// True if it is a condition that holds for a customer.
     pub fn matches(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> bool {
         self.work(clock).eval_condition(&self.root, source)
     }
@@ -185,7 +179,6 @@ impl Formula {
         check::check_value(&self.root, names)
     }
 
-    /// The same for a formula that has to be a condition.
     pub fn check_condition(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
         check::check_condition(&self.root, names)
     }

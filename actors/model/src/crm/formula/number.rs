@@ -47,22 +47,18 @@ impl Number {
         whole.checked_add(millionths).map(Self)
     }
 
-    /// The sum; `None` if it is too large.
     pub fn checked_add(self, other: Self) -> Option<Self> {
         self.0.checked_add(other.0).map(Self)
     }
 
-    /// The difference; `None` if it is too large.
     pub fn checked_sub(self, other: Self) -> Option<Self> {
         self.0.checked_sub(other.0).map(Self)
     }
 
-    /// The product; `None` if it is too large.
     pub fn checked_mul(self, other: Self) -> Option<Self> {
         quotient(i128::from(self.0) * i128::from(other.0), ONE.into()).map(Self)
     }
 
-    /// The quotient; `None` if it is too large or `other` is zero.
     pub fn checked_div(self, other: Self) -> Option<Self> {
         quotient(i128::from(self.0) * i128::from(ONE), other.0.into()).map(Self)
     }
@@ -74,7 +70,6 @@ impl Number {
         steps.checked_mul(step).map(Self)
     }
 
-    /// The whole number before the point.
     pub(super) fn trunc(self) -> i64 {
         self.0 / ONE
     }

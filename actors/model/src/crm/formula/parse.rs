@@ -14,9 +14,7 @@ use super::value::{Value, truncate};
 use crate::limits;
 use crate::nearest::nearest;
 
-/// A formula that was read.
 pub(super) struct ParsedFormula {
-    /// The whole of it.
     pub root: ExprNode,
     /// Words of the functions of records, which are worked out again for each record.
     pub repeated: usize,
@@ -59,7 +57,6 @@ const SLIPS: [(&str, &str); 13] = [
     ("null", "use `is missing`"),
 ];
 
-/// Reads a formula.
 pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
     if text.len() > limits::FORMULA_BYTES {
         let what = format!("the formula is longer than {} bytes", limits::FORMULA_BYTES);

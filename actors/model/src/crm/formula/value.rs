@@ -18,7 +18,6 @@ pub enum Value<'a> {
     /// Nothing is known, or it cannot be worked out.
     #[default]
     Missing,
-    /// Yes or no.
     YesNo(bool),
     /// A number, or an amount of money in the company's currency.
     Number(Number),
@@ -28,12 +27,10 @@ pub enum Value<'a> {
     Texts(Cow<'a, BTreeSet<String>>),
     /// A day or a time.
     Date(Date),
-    /// A length of time.
     Span(Span),
 }
 
 impl Value<'_> {
-    /// The same without copying texts.
     pub(super) fn borrowed(&self) -> Value<'_> {
         match self {
             Self::Missing => Value::Missing,
@@ -46,7 +43,6 @@ impl Value<'_> {
         }
     }
 
-    /// The same with texts of its own.
     pub fn into_owned(self) -> Value<'static> {
         match self {
             Self::Missing => Value::Missing,
@@ -71,7 +67,6 @@ impl Value<'_> {
         if is_empty { Self::Missing } else { self }
     }
 
-    /// True for a missing value.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Missing)
     }

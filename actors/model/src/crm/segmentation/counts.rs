@@ -15,7 +15,6 @@ use crate::ports::{RowsRead, Table};
 
 /// Begins the keys of these rows behind the tenant.
 const COUNTS: u8 = b'c';
-/// Rows read at once.
 const PAGE: usize = 1_000;
 
 /// How many customers have which standing, and how they have answered offers.
@@ -55,7 +54,6 @@ pub struct ProfileCounts {
 }
 
 impl ProfileCounts {
-    /// One customer.
     pub fn for_customer(customer: &Customer) -> Self {
         let standing = &customer.standing;
         let one = |name: &String| (name.clone(), 1);
@@ -72,7 +70,6 @@ impl ProfileCounts {
         }
     }
 
-    /// An answer to the offer of a segment.
     pub fn for_offer_result(segment: &str, result: OfferResult) -> Self {
         let one = BTreeMap::from([(segment.to_owned(), 1)]);
         match result {
@@ -136,7 +133,6 @@ pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
     key
 }
 
-/// The numbers of a client company.
 pub fn client_counts(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -146,7 +142,6 @@ pub fn client_counts(
     row.and_then(|row| decode_row(&row)).unwrap_or_default()
 }
 
-/// The numbers of all customers.
 pub fn total_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> ProfileCounts {
     let (prefix, mut after) = (counts_key(tenant, None), None::<Vec<u8>>);
     let mut sum = ProfileCounts::default();

@@ -38,7 +38,6 @@ use crate::ports::RowsRead;
 use crate::site::{SegmentSpec, Site, ValueSpec};
 use crate::time::TimeMs;
 
-/// Everything that was worked out about a customer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "CustomerStanding")]
@@ -74,13 +73,10 @@ impl DerivedProfile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Worth")]
 pub enum DerivedValue {
-    /// A number, or an amount of money.
     Number(Number),
-    /// A text.
     Text(String),
     /// So many days after 1970-01-01.
     Day(i32),
-    /// Yes or no.
     Yes(bool),
 }
 
@@ -115,7 +111,6 @@ impl DerivedValue {
         }
     }
 
-    /// The value as people read it.
     pub fn display(&self) -> String {
         match self {
             Self::Text(text) => text.clone(),
@@ -142,9 +137,7 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Offered")]
 pub struct LastOffer {
-    /// The segment whose offer it was.
     pub segment: String,
-    /// The answer.
     pub result: OfferResult,
     /// When the answer was written down.
     pub at: TimeMs,
@@ -158,7 +151,6 @@ impl Customer {
     }
 }
 
-/// The rules of a site by which customers are sorted.
 #[derive(Clone, Debug)]
 pub struct SegmentationRules<'s> {
     site: &'s Site,
@@ -217,7 +209,6 @@ impl<'s> SegmentationRules<'s> {
         self
     }
 
-    /// The site.
     pub fn site(&self) -> &'s Site {
         self.site
     }
@@ -258,7 +249,6 @@ impl<'s> SegmentationRules<'s> {
         facts
     }
 
-    /// Works out the standing of a customer.
     pub fn derive_profile(
         &self,
         rows: &(impl RowsRead + ?Sized),

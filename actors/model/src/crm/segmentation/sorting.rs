@@ -73,21 +73,17 @@ impl SegmentationRound {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SortingRow")]
 pub struct SegmentationRow {
-    /// The tenant of the customers.
     pub tenant: TenantId,
-    /// Its purpose.
     pub round: SegmentationRound,
     /// Log index of the entry with which it began.
     pub index: u64,
     /// The last customer who was looked at; `None` before the first.
     pub after: Option<CustomerId>,
-    /// Customers looked at.
     pub looked: u64,
     /// Customers whose standing was another one.
     pub changed: u64,
     /// From which values on customers are among the best of their segments.
     pub thresholds: Thresholds,
-    /// When it began.
     pub began_at: TimeMs,
     /// When the last portion was committed.
     pub updated_at: TimeMs,
@@ -99,9 +95,7 @@ pub struct SegmentationRow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Sorted")]
 pub struct SegmentedCustomer {
-    /// The customer.
     pub customer: CustomerId,
-    /// The standing.
     pub standing: DerivedProfile,
 }
 
@@ -139,12 +133,10 @@ struct LastTouched {
 pub enum SegmentationStep {
     /// A round begins with the first customer.
     Begin {
-        /// Its purpose.
         round: SegmentationRound,
         /// From which values on customers are among the best of their segments.
         thresholds: Thresholds,
     },
-    /// It goes on.
     Portion(SegmentationBatch),
 }
 
@@ -267,7 +259,6 @@ fn customers_behind(
     ids.collect()
 }
 
-/// Key of the row of the last look at all customers.
 pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
     let mut key = keys::customers(tenant);
     key.push(SORTING);
@@ -297,7 +288,6 @@ fn segment_members(tenant: &TenantId, segment: &str) -> Vec<u8> {
     key
 }
 
-/// Index row of a customer in a segment.
 pub fn segment_key(tenant: &TenantId, segment: &str, id: &CustomerId) -> Vec<u8> {
     let mut key = segment_members(tenant, segment);
     key.extend_from_slice(id.as_str().as_bytes());

@@ -11,7 +11,6 @@ impl From<FaxCall> for Stage {
 }
 
 impl CallRow {
-    /// Its stage, if it is a fax.
     pub fn fax(&self) -> Option<&FaxCall> {
         let Stage::Fax(fax) = &self.stage else {
             return None;

@@ -11,30 +11,25 @@ use crate::site::{BotStep, FlowStep, Script, Site};
 /// A caller's session with a bot, for the CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BotSession {
-    /// The bot's name.
     pub bot: String,
     /// The last status. It is not final if the call ended or was transferred first.
     pub status: BotStatus,
 }
 
-/// News of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BotReport {
     /// The variables set since the last report.
     pub data: Variables,
-    /// The status.
     pub status: BotStatus,
     /// Why the session failed, without personal data; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub error: String,
 }
 
-/// The progress or result of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BotStatus {
     /// The bot has sent neither audio nor data yet.
     Connecting,
-    /// It has.
     Active,
     /// It closed the connection normally.
     #[default]
@@ -45,7 +40,6 @@ pub enum BotStatus {
     Failed(BotFailure),
 }
 
-/// Why a session failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BotFailure {
     /// The WebSocket could not be opened.
@@ -65,7 +59,6 @@ pub enum BotFailure {
 }
 
 impl BotStatus {
-    /// Its name in events.
     pub fn as_str(&self) -> &'static str {
         self.texts().0
     }
@@ -114,7 +107,6 @@ impl MenuVisit {
 }
 
 impl ScriptRun {
-    /// The current step, if it connects a bot.
     pub fn bot_step<'s>(&self, site: &'s Site) -> Option<&'s BotStep> {
         match self.present(site)? {
             Present::Step(FlowStep::Bot(step)) => Some(step),

@@ -10,7 +10,6 @@ use crate::ivr::speech::{Announcement, DtmfDigit};
 use crate::limits;
 use crate::site::{AttendantSpec, FlowStep, IvrTarget, Script, Site, Target};
 
-/// What a caller can dial at a prompt with direct dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectDial {
     extensions: BTreeSet<String>,
@@ -37,7 +36,6 @@ impl DirectDial {
             .any(|number| number.starts_with(digits))
     }
 
-    /// True if the caller may dial this extension.
     pub fn is_extension(&self, digits: &str) -> bool {
         self.extensions.contains(digits)
     }

@@ -17,7 +17,6 @@ const NEXT: char = '*';
 /// The match that the caller is offered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectoryMatch {
-    /// The caller's search.
     pub digits: String,
     /// The extension. Unlike an index, it stays valid when the site changes.
     pub extension: Extension,
@@ -32,7 +31,6 @@ impl ExtensionSpec {
 }
 
 impl ScriptRun {
-    /// The current step, if it is dial-by-name.
     pub fn directory_step<'s>(&self, site: &'s Site) -> Option<&'s DirectoryStep> {
         match self.present(site)? {
             Present::Step(FlowStep::Directory(step)) => Some(step),

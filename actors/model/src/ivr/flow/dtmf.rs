@@ -19,7 +19,6 @@ pub(crate) const COMPLETE: char = '#';
 /// No digits are this code.
 const NO_CODE: &str = "";
 
-/// The thing that a caller has given by keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CollectedInput {
     /// An answer, which is committed.
@@ -63,7 +62,6 @@ pub struct DigitCollector {
 }
 
 impl DigitCollector {
-    /// The caller hears another prompt.
     pub fn next_prompt(&mut self) {
         (self.is_done, self.hides_more) = (false, false);
         self.digits.clear();

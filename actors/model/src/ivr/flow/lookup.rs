@@ -18,7 +18,6 @@ pub const CALLER: &str = "caller";
 /// The value that stands for the customer of a call where secret digits are looked up in a talk.
 pub const CUSTOMER: &str = "customer";
 
-/// Something that is looked up for a caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Question")]
 pub struct LookupRequest {
@@ -54,7 +53,6 @@ pub(super) fn expand(text: &str, values: &BTreeMap<String, String>) -> Option<St
 }
 
 impl ScriptRun {
-    /// The question that is asked for the caller now, if there is one.
     pub fn pending_lookup(&self, site: &Site) -> Option<LookupRequest> {
         match self.present(site)? {
             Present::Step(FlowStep::LookUp(step)) => self.lookup_request(step),

@@ -17,7 +17,6 @@ const HEAR: char = '1';
 /// Lets a caller speak anew.
 const ANEW: char = '2';
 
-/// How far a caller has come at a step that records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Take")]
 pub enum RecordPhase {
@@ -34,10 +33,8 @@ pub enum RecordPhase {
     Hears,
 }
 
-/// The end of a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordResult {
-    /// This recording stays.
     Kept(RecordingId),
     /// The caller has said nothing.
     Nothing,
@@ -68,7 +65,6 @@ impl RecordPhase {
 }
 
 impl ScriptRun {
-    /// The present step, if it is one that records.
     pub fn record_step<'s>(&self, site: &'s Site) -> Option<&'s RecordStep> {
         match self.present(site)? {
             Present::Step(FlowStep::Record(step)) => Some(step),
@@ -99,7 +95,6 @@ impl ScriptRun {
         })
     }
 
-    /// A recording has come to its end.
     pub fn finish_recording(
         &mut self,
         site: &Site,

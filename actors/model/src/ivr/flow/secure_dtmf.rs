@@ -48,14 +48,12 @@ pub struct SecureDtmfPrompt {
     pub wants_values: bool,
 }
 
-/// A question to another system about secret digits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretCheckRequest {
     /// The place, by its name in the site.
     pub look_up: LookUpName,
     /// The key with the digits in it.
     pub key: SecretDigits,
-    /// How long the answer is awaited at most, ms.
     pub timeout_ms: u64,
 }
 

@@ -5,7 +5,6 @@ use crate::ivr::flow::bot::{BotSession, BotStatus};
 use crate::limits;
 
 impl CallRow {
-    /// The session of a caller who is at a bot step.
     pub fn bot_session(&self) -> Option<&BotSession> {
         self.ivr()?.bot.as_ref()?;
         self.menus.last()?.bots.last()

@@ -103,7 +103,6 @@ impl Ivr {
 }
 
 impl CallRow {
-    /// The menu or flow in which the caller is now.
     pub fn ivr(&self) -> Option<&Ivr> {
         match &self.stage {
             Stage::Ivr(guided) => Some(guided),

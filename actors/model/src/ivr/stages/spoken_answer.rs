@@ -10,12 +10,10 @@ use crate::site::{RecordStep, RecordingOwner};
 use crate::time::TimeMs;
 
 impl SpokenAnswer {
-    /// The recording.
     pub fn recording(&self) -> RecordingId {
         self.speaking.spoken.recording
     }
 
-    /// True if the caller has answered this step.
     pub(crate) fn is_for_step(&self, step: &RecordStep) -> bool {
         self.into == step.into && self.owner == step.owner
     }

@@ -14,7 +14,6 @@ impl CallRow {
         self.task.as_ref().is_some_and(|task| task.is_preview) && !self.is_over()
     }
 
-    /// True if this digit dials the previewed task.
     pub fn is_preview_dial_digit(&self, key: DtmfDigit) -> bool {
         key.as_char() == DIAL_DIGIT && self.is_preview()
     }

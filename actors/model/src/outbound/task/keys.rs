@@ -31,7 +31,6 @@ pub fn tasks(tenant: &TenantId) -> Vec<u8> {
     of_tenant(tenant)
 }
 
-/// Key of a task.
 pub fn task(tenant: &TenantId, id: TaskId) -> Vec<u8> {
     then(tasks(tenant), id.0)
 }
@@ -81,7 +80,6 @@ pub fn lists(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     .concat()
 }
 
-/// Key of a lead list.
 pub fn list(tenant: &TenantId, campaign: &CampaignName, id: ListId) -> Vec<u8> {
     then(lists(tenant, campaign), id.0)
 }
@@ -184,7 +182,6 @@ pub fn time_of(key: &[u8]) -> Option<TimeMs> {
     Some(TimeMs(u64::from_be_bytes(time.try_into().ok()?)))
 }
 
-/// All index rows of a task.
 pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
     let (tenant, id) = (&task.tenant, task.id);
     let lead = &task.lead;

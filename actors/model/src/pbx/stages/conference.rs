@@ -91,7 +91,6 @@ impl Conference {
 }
 
 impl CallRow {
-    /// The parties of a talk of several.
     pub fn conference(&self) -> Option<&Conference> {
         match &self.stage {
             Stage::Conference(conference) => Some(conference),

@@ -47,7 +47,6 @@ impl StageView for Parked {
 }
 
 impl CallRow {
-    /// The parking place at which a party of this call waits.
     pub fn parked_slot(&self) -> Option<&str> {
         match &self.stage {
             Stage::Parked(parked) => Some(&parked.place),

@@ -60,7 +60,6 @@ impl CallRow {
         Some((self.tenant.clone(), mailbox, spoken.recording))
     }
 
-    /// The mailbox in which the caller is.
     pub fn mailbox(&self) -> Option<&MailboxName> {
         match &self.stage {
             Stage::VoicemailDeposit(leaving) => Some(&leaving.mailbox),
@@ -82,7 +81,6 @@ impl CallRow {
         Some((self.prompts, wait_ms))
     }
 
-    /// The caller hears something else in a mailbox from now on.
     pub fn set_mailbox_stage(&mut self, stage: Stage) {
         self.prompts = self.prompts.saturating_add(1);
         self.stage = stage;

@@ -46,7 +46,6 @@ impl VoicemailRetrieval {
         }
     }
 
-    /// The same messages, with another step and these words.
     pub fn with_prompts(self, step: RetrievalStep, words: Vec<VoicemailPrompt>) -> Self {
         let hears = Some(MailboxAudio::Words(self.language, words));
         Self {

@@ -71,7 +71,6 @@ impl ShiftFilterArgs {
     }
 }
 
-/// Runs a shift subcommand.
 pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Failure> {
     match verb {
         ShiftVerb::Import { table, notation } => import(session, &table, &notation),

@@ -19,7 +19,6 @@ pub(super) struct Carrier {
 }
 
 impl Carrier {
-    /// Reads several, see [`Carrier::of`].
     pub(super) fn parse_all(hosts: &[String]) -> Result<Vec<Self>, Failure> {
         hosts.iter().map(|host| Self::of(host)).collect()
     }
@@ -101,7 +100,6 @@ impl Carrier {
     }
 }
 
-/// The carriers with the names of their trunks.
 pub(super) fn with_trunk_names(carriers: &[Carrier]) -> impl Iterator<Item = (String, &Carrier)> {
     (1..).zip(carriers).map(|(place, carrier)| match place {
         1 => ("carrier".to_owned(), carrier),
@@ -109,7 +107,6 @@ pub(super) fn with_trunk_names(carriers: &[Carrier]) -> impl Iterator<Item = (St
     })
 }
 
-/// Name of the file with the password for a trunk.
 pub(super) fn secret_file(trunk: &str) -> String {
     format!("{trunk}.secret")
 }

@@ -192,7 +192,6 @@ impl ExtensionRoster {
         .concat()
     }
 
-    /// True if this is one of the extensions.
     pub(super) fn contains(&self, number: &str) -> bool {
         let in_range =
             |range: &String| ExtensionRange::parse(range).is_some_and(|run| run.has(number));

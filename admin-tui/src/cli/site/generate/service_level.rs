@@ -20,7 +20,6 @@ named_enum! {
 }
 
 impl ServiceLevel {
-    /// The one with this word.
     pub fn parse(word: &str) -> Result<Self, Failure> {
         let known = Self::from_name(word);
         known.ok_or_else(|| {

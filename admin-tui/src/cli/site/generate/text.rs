@@ -7,7 +7,6 @@ use crate::text::sanitise;
 /// People who answer the queue to begin with. The file says how to add more.
 const AGENTS: usize = 3;
 
-/// The whole file.
 pub(super) fn render_site(plan: &Plan) -> String {
     let parts = [
         head(plan),

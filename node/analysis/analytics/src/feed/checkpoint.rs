@@ -65,7 +65,6 @@ impl Checkpoint {
         self.scans.is_empty() && self.unreadable.is_empty()
     }
 
-    /// The progress towards the log index `target`.
     pub fn progress(&self, target: u64) -> Progress {
         let tables = self.scans.keys().copied().filter_map(Table::from_number);
         Progress {

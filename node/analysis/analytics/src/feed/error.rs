@@ -4,7 +4,6 @@ use rusqlite::ErrorCode;
 use strowger_cluster::StoreError;
 use strowger_platform::fault::{OperatorError, code};
 
-/// A failure of the feed or of a copy.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CopyError {
@@ -26,10 +25,8 @@ pub enum CopyError {
     /// The source is unavailable.
     #[error("cannot feed the reporting database: {0}")]
     Store(#[from] StoreError),
-    /// The file system failed.
     #[error("cannot access the reporting database's file: {0}")]
     Io(#[from] std::io::Error),
-    /// SQLite failed.
     #[error("the reporting database failed: {0}")]
     Sqlite(#[from] rusqlite::Error),
     /// PostgreSQL failed. The text has no password.

@@ -53,7 +53,6 @@ pub const LOST_LOG_AFTER: Duration = Duration::from_secs(30);
 /// The timeout of connecting to PostgreSQL, and of unacknowledged TCP data.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The timeout of a PostgreSQL statement.
 pub const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The same for DDL, which may index years of history.

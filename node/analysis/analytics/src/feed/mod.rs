@@ -77,7 +77,6 @@ pub(crate) trait Sink {
     }
 }
 
-/// The tables that the cluster has to journal.
 pub fn journal_tables() -> Vec<Table> {
     sources(crate::search::sources()).into_iter().collect()
 }

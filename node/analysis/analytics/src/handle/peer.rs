@@ -12,7 +12,6 @@ use strowger_platform::peer::REPORTING;
 
 use super::Analytics;
 
-/// A request to a node, which responds with its status.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum PeerRequest {
     /// Changes nothing.
@@ -56,7 +55,6 @@ impl Analytics {
         })
     }
 
-    /// Responds to another node's encoded request.
     pub async fn serve(self: &Arc<Self>, body: &[u8]) -> Vec<u8> {
         let response = match encoding::decode(body) {
             Ok(request) => self.execute(request).await,

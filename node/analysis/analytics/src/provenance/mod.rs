@@ -45,7 +45,6 @@ impl Provenance {
         self.values.iter().any(BTreeSet::is_empty)
     }
 
-    /// Adds that of another result.
     pub fn merge(&mut self, other: Self) {
         for (table, names) in other.columns {
             self.columns.entry(table).or_default().extend(names);

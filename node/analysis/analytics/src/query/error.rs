@@ -7,12 +7,10 @@ use strowger_platform::toml_reader::nearest;
 
 use super::{Job, dialect, limits, text, views};
 
-/// A failed query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueryError {
     /// The statement is wrong or not permitted.
     Invalid {
-        /// The mistake.
         what: String,
         /// Its line and column.
         position: Option<String>,
@@ -21,13 +19,9 @@ pub enum QueryError {
     },
     /// It exceeded this many seconds.
     Timeout(u64),
-    /// It exceeded the memory limit.
     Memory,
-    /// The result is too large.
     ResultSize,
-    /// One value is too large.
     ValueSize,
-    /// The file is corrupt.
     Corrupt,
     /// The file or the process failed.
     Unavailable(String),

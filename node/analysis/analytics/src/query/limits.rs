@@ -32,7 +32,6 @@ pub const VALUE_MB: i32 = 4;
 /// Queries that a node runs at once. Saved reports have as many slots of their own.
 pub const AT_ONCE: usize = 2;
 
-/// The wait for a slot.
 pub const SLOT_WAIT: Duration = Duration::from_secs(10);
 
 /// The wait for the reporting database to reach the node's applied index.

@@ -41,7 +41,6 @@ pub const PERIOD_PARAMETERS: [&str; 4] = [":from", ":to", ":first_day", ":last_d
 pub struct Job {
     /// The SQLite file; `None` only validates the statement.
     pub path: Option<PathBuf>,
-    /// The statement.
     pub sql: String,
     /// Values by name, such as `:from`.
     pub parameters: BTreeMap<String, String>,
@@ -49,7 +48,6 @@ pub struct Job {
     pub timezone: String,
     /// The rows and columns that it may read.
     pub viewer: Viewer,
-    /// Its time limit.
     pub timeout: Duration,
 }
 
@@ -58,7 +56,6 @@ pub struct Job {
 pub struct Rows {
     /// Unique column names.
     pub columns: Vec<String>,
-    /// The values.
     pub rows: Vec<Vec<Value>>,
     /// The columns that the statement reads, by table.
     pub reads: BTreeMap<String, BTreeSet<String>>,

@@ -122,7 +122,6 @@ pub(super) fn find(sql: &str, name: &str) -> Option<usize> {
     found.map(|(offset, _)| offset)
 }
 
-/// The line and column of a byte offset.
 pub(super) fn position(sql: &str, offset: usize) -> Option<String> {
     let (line, start) = sql.get(..offset)?.split('\n').enumerate().last()?;
     Some(format!(

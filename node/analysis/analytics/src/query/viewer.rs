@@ -15,7 +15,6 @@ pub struct Viewer {
     pub hidden_tables: BTreeSet<String>,
     /// Hides customers, and the records of a customer or client.
     pub hides_customers: bool,
-    /// Column masking.
     pub masking: Masking,
 }
 
@@ -42,18 +41,14 @@ pub struct RowFilter {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NameRanges(BTreeMap<String, Vec<Range<u64>>>);
 
-/// What is masked.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Masking {
     /// Phone numbers and e-mail addresses, in any column.
     pub numbers: PrivacyLevel,
     /// The site's own numbers, which stay visible.
     pub own_numbers: BTreeSet<String>,
-    /// Customers' names.
     pub hides_names: bool,
-    /// Their IDs.
     pub hides_ids: bool,
-    /// Free text.
     pub hides_text: bool,
     /// The values of custom fields, call data and answers.
     pub hides_fields: bool,

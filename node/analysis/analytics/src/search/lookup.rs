@@ -27,7 +27,6 @@ pub struct SearchIndex<'a> {
 }
 
 impl<'a> SearchIndex<'a> {
-    /// A node's index.
     pub fn new(analytics: &'a Analytics) -> Self {
         Self {
             analytics: Some(analytics),

@@ -36,7 +36,6 @@ pub struct SubjectRows<'a> {
 }
 
 impl<'a> SubjectRows<'a> {
-    /// The view for one person.
     pub fn new(
         rows: &'a dyn RowsRead,
         index: SearchIndex<'a>,

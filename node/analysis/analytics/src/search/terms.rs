@@ -178,7 +178,6 @@ pub enum Query {
     /// The index cannot narrow the search.
     #[default]
     Everything,
-    /// No row can match.
     Nothing,
     /// An FTS5 expression.
     Match(String),
@@ -189,7 +188,6 @@ impl Query {
         Self::Match(format!("\"{term}\""))
     }
 
-    /// Rows with this attribute.
     pub fn is(field: Field, value: impl AsRef<[u8]>) -> Self {
         Self::term(attribute(field, value.as_ref()))
     }
@@ -199,7 +197,6 @@ impl Query {
         value.map_or(Self::Everything, |value| Self::is(field, value.to_string()))
     }
 
-    /// Rows with any of these values.
     pub fn one_of(field: Field, values: impl IntoIterator<Item = impl ToString>) -> Self {
         Self::any(
             values
@@ -284,12 +281,10 @@ impl Query {
         )
     }
 
-    /// The conjunction.
     pub fn all(parts: impl IntoIterator<Item = Self>) -> Self {
         Self::join(parts, " AND ", Self::Everything)
     }
 
-    /// The disjunction.
     pub fn any(parts: impl IntoIterator<Item = Self>) -> Self {
         Self::join(parts, " OR ", Self::Nothing)
     }

@@ -19,7 +19,6 @@ use crate::feed::Change;
 /// Raise it with any change of the terms, including the order of [`Field`]. The index is then rebuilt.
 const VERSION: u32 = 5;
 
-/// The DDL of an empty index.
 pub(crate) fn schema() -> String {
     format!(
         "/* terms {VERSION} of {:?} */ {}",

@@ -10,7 +10,6 @@ use crate::feed::{
 use crate::search;
 use crate::tables::{self, TableDecl};
 
-/// The DDL of an empty copy.
 pub(super) fn schema() -> String {
     let mut statements = vec![
         "CREATE TABLE _feed (identity TEXT, is_complete INTEGER, checkpoint TEXT);

@@ -20,9 +20,7 @@ pub struct ChannelBilling<'a> {
     pub rows: &'a dyn RowsRead,
     /// The owners of the queues.
     pub tenures: &'a Tenures,
-    /// The tenant.
     pub tenant: &'a TenantId,
-    /// The client.
     pub client: &'a ClientName,
     /// The start and the exclusive end.
     pub month: (TimeMs, TimeMs),

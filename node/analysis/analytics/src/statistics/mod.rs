@@ -351,7 +351,6 @@ fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<Tim
         .collect()
 }
 
-/// Waiting callers.
 #[derive(Clone, Copy, Default)]
 struct Waiting {
     all: u64,
@@ -585,7 +584,6 @@ impl StatsSource {
         self
     }
 
-    /// The name of its subject.
     pub fn name(&self) -> &str {
         &self.group.name
     }
@@ -712,7 +710,6 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSou
     }
 }
 
-/// The time zone of a tenant.
 pub fn tenant_zone(state: &State, tenant: &TenantId) -> TimeZone {
     let name = state.site(tenant).map(|site| site.timezone.as_str());
     let zone = name.and_then(|name| TimeZone::get(name).ok());
@@ -896,7 +893,6 @@ fn bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     found.unwrap_or_else(|| (quarter, quarter.plus(QUARTER_MS)))
 }
 
-/// The beginning of the day in which `at` lies.
 pub fn day_start(at: TimeMs, zone: &TimeZone) -> TimeMs {
     bounds(at, StatsInterval::Day, zone).0
 }
@@ -943,7 +939,6 @@ pub fn parse_time(text: &str, zone: &TimeZone) -> Option<TimeMs> {
     u64::try_from(stamp.as_millisecond()).ok().map(TimeMs)
 }
 
-/// How far back intervals go by default.
 pub fn default_span(by: StatsInterval) -> SignedDuration {
     match by {
         StatsInterval::Quarter | StatsInterval::Hour | StatsInterval::Whole => {

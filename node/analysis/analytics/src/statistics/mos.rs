@@ -25,7 +25,6 @@ pub struct MosHistogram {
 }
 
 impl MosHistogram {
-    /// Adds a stretch with this score.
     pub fn add(&mut self, stretch: &QualityInterval, score: u16) {
         let class = SCORE_BOUNDS.iter().position(|bound| score <= *bound);
         let class = class.unwrap_or(SCORE_BOUNDS.len());

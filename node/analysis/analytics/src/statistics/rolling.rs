@@ -18,7 +18,6 @@ use super::{Rule, StatsInterval, bounds, in_time, scan, tenant_zone};
 use crate::statistics::limits;
 use crate::statistics::visibility::Visibility;
 
-/// A queue of a tenant.
 pub type TenantQueue = (TenantId, QueueName);
 
 /// When those talks with callers of each queue began that still go on.

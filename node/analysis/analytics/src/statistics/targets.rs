@@ -21,7 +21,6 @@ use crate::statistics::{
 
 type Span = (TimeMs, TimeMs);
 
-/// A target's result over one window.
 #[derive(Debug)]
 pub struct TargetMeasurement {
     /// The window and the value.
@@ -34,9 +33,7 @@ pub struct TargetMeasurement {
 
 /// Reads each queue's days once, however many windows and targets cover them.
 pub struct TargetMeter {
-    /// The site whose targets are measured.
     pub site: Arc<Site>,
-    /// Its time zone.
     pub zone: TimeZone,
     now: TimeMs,
     /// Including removed queues.

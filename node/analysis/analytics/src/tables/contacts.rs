@@ -16,7 +16,6 @@ use super::value::json_object;
 /// The survey answer that holds the likelihood to recommend, from 0 to 10.
 const NPS: &str = "nps";
 
-/// A call or conversation.
 pub(super) struct Contact<'r> {
     pub id: String,
     /// The id as a number, which decides between the holders of a reused name.

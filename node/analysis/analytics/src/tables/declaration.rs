@@ -2,7 +2,6 @@
 
 use strowger_model::ports::Table;
 
-/// A reporting table.
 #[derive(Debug)]
 pub struct TableDecl {
     /// Its SQL name.
@@ -19,12 +18,10 @@ pub struct TableDecl {
     pub columns: &'static [Column],
 }
 
-/// A column.
 #[derive(Debug)]
 pub struct Column {
     /// Its SQL name.
     pub name: &'static str,
-    /// Its type.
     pub kind: Type,
     /// What a restricted viewer must not see in it.
     pub sensitivity: Sensitivity,
@@ -35,26 +32,20 @@ pub struct Column {
 /// A secondary index.
 #[derive(Debug)]
 pub struct Index {
-    /// Its columns.
     pub columns: &'static [&'static str],
     /// It omits the rows whose first column is NULL.
     pub is_sparse: bool,
 }
 
-/// A column's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// Text.
     Text,
     /// A 64-bit integer.
     Integer,
-    /// A floating-point number.
     Real,
-    /// True or false.
     Boolean,
     /// An instant.
     Time,
-    /// A calendar day.
     Date,
     /// A JSON object or array.
     Json,
@@ -103,14 +94,12 @@ pub enum Scope {
 }
 
 impl TableDecl {
-    /// The position of a column.
     pub fn position(&self, column: &str) -> Option<usize> {
         self.columns.iter().position(|one| one.name == column)
     }
 }
 
 impl Column {
-    /// True unless it is part of the public interface.
     pub fn is_internal(&self) -> bool {
         self.name.starts_with('_')
     }
@@ -135,7 +124,6 @@ impl Index {
 }
 
 impl Type {
-    /// Its name in SQLite.
     pub fn sqlite(self) -> &'static str {
         match self {
             Self::Text | Self::Time | Self::Date | Self::Json => "TEXT",
@@ -144,7 +132,6 @@ impl Type {
         }
     }
 
-    /// Its name in PostgreSQL.
     pub fn postgres(self) -> &'static str {
         match self {
             Self::Text => "text",

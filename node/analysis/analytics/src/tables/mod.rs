@@ -60,7 +60,6 @@ pub static ALL: &[&TableDecl] = &[
     &site::SITE,
 ];
 
-/// The table with this name.
 pub fn find(name: &str) -> Option<&'static TableDecl> {
     ALL.iter().copied().find(|table| table.name == name)
 }

@@ -63,10 +63,8 @@ pub struct Projector {
     pub(super) numbering: Numbering,
 }
 
-/// A row of a reporting table.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// Its table.
     pub table: &'static TableDecl,
     /// One value per column.
     pub values: Vec<Value>,
@@ -75,15 +73,12 @@ pub struct Row {
 /// Selects the reporting rows whose sources must be projected again.
 #[derive(Clone, Debug)]
 pub struct Dependency {
-    /// Their table.
     pub table: &'static TableDecl,
     /// A public text column.
     pub column: &'static str,
-    /// Its value.
     pub value: String,
 }
 
-/// A source row that does not decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnreadableRow;
 

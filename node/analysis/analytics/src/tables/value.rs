@@ -13,17 +13,13 @@ use strowger_model::time::TimeMs;
 pub enum Value {
     /// Unknown or not applicable.
     Null,
-    /// Text.
     Text(String),
-    /// An integer.
     Integer(i64),
     /// A finite number.
     Real(f64),
-    /// True or false.
     Boolean(bool),
     /// An instant.
     Time(TimeMs),
-    /// A calendar day.
     Date(Date),
     /// Serialised JSON.
     Json(String),

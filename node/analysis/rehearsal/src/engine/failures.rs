@@ -23,7 +23,6 @@ impl<'r> Engine<'r> {
         });
     }
 
-    /// Whether calls can pass over this trunk.
     pub(super) fn is_reachable(&self, trunk: &TrunkName) -> bool {
         self.has_quorum()
             && !self

@@ -2,7 +2,6 @@
 
 use mail_parser::{Message, MimeHeaders};
 
-/// Who wrote a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Person,

@@ -33,7 +33,6 @@ pub(super) struct DsnReport {
     bounces: Vec<Bounce>,
 }
 
-/// The failure of one recipient.
 struct Bounce {
     /// The original and final recipient.
     recipients: Vec<String>,

@@ -245,7 +245,6 @@ impl Imap {
         Ok(found)
     }
 
-    /// The metadata of one message.
     pub async fn metadata(&mut self, uid: u32) -> Refusable<ListedMessage> {
         let pick = |fetched: Fetched| fetched.metadata().filter(|_| fetched.uid == uid);
         self.fetch(uid, METADATA, pick).await

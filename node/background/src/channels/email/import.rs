@@ -33,7 +33,6 @@ pub(super) struct Download {
     note: Option<String>,
 }
 
-/// Why a message is imported.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     New,

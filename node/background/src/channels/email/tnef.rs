@@ -28,7 +28,6 @@ const PT_UNICODE: u16 = 0x001f;
 const PT_BINARY: u16 = 0x0102;
 const MULTI_VALUED: u16 = 0x1000;
 
-/// The content of a TNEF stream.
 #[derive(Default)]
 pub(super) struct Tnef {
     pub text: Option<String>,

@@ -21,7 +21,6 @@ use crate::channels::connector::secret;
 
 /// A request from a gateway.
 pub struct Callback<'a> {
-    /// The account's name.
     pub account: &'a str,
     /// A receipt rather than a text.
     pub is_receipt: bool,

@@ -10,11 +10,9 @@ pub const WINDOW: usize = 256;
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// Between `enquire_link` requests; SMSCs commonly drop a bind after a minute of silence.
 pub const KEEPALIVE: Duration = Duration::from_secs(25);
-/// The wait for `unbind_resp`.
 pub const UNBIND_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after throttling, a failed commit, or a receipt that overtook the gateway's response.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Attempts to match such a receipt.
 pub const RECEIPT_ATTEMPTS: u32 = 4;
 /// A gateway's response.
 pub const RESPONSE_BYTES: u64 = 64 << 10;

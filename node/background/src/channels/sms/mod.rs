@@ -25,7 +25,6 @@ use strowger_model::site::{ReceiptIds, SmsAlphabet, SmsProtocol};
 
 use crate::channels::connector::Session;
 
-/// Runs the connector of an SMS account.
 pub(crate) async fn run(session: &Session) {
     if session.spec.sms.protocol == SmsProtocol::Smpp {
         let (bound, link) = tokio::sync::watch::channel(None);

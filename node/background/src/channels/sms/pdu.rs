@@ -42,7 +42,6 @@ const MESSAGE_TYPE: u8 = 0x3c;
 const TON_INTERNATIONAL: u8 = 1;
 const TON_NATIONAL: u8 = 2;
 
-/// A protocol data unit.
 #[derive(Debug)]
 pub struct Pdu {
     pub command: u32,

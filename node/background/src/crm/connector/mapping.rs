@@ -18,7 +18,6 @@ use strowger_site::record_kind::customer_kind;
 /// A customer, and what somebody who sets this up should know about the answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MappedCustomer {
-    /// The customer.
     pub card: ExternalContact,
     /// Sentences about fields that have no effect.
     pub doubts: Vec<String>,

@@ -22,20 +22,15 @@ use strowger_supervisor::task;
 use super::mapping::map_customer;
 use crate::crm::limits;
 
-/// Everything that this takes. Cheap to clone.
 #[derive(Clone)]
 pub struct ScreenPopLookup {
     /// This node. It asks about its own calls only.
     pub node: NodeId,
-    /// The replicated state.
     pub state: SharedState,
-    /// Proposes commands.
     pub commands: CommandClient,
-    /// The ways to other hosts.
     pub look_ups: Arc<Lookups>,
 }
 
-/// A question about the caller of a call.
 struct PopRequest {
     tenant: TenantId,
     site: Arc<Site>,

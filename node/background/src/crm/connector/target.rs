@@ -18,7 +18,6 @@ use crate::crm::limits;
 use crate::delivery::http_post::{WebhookClient, WebhookMessage};
 use crate::jobs::{Failure, Scope};
 
-/// Such a place.
 pub(super) enum WriteBackTarget {
     Http(Arc<WebhookClient>),
     Line(Box<Mutex<ProgramWriter>>),

@@ -23,10 +23,8 @@ use tokio::runtime::Handle;
 use super::SyncJob;
 use crate::crm::{limits, propose_paced};
 
-/// The reason why a copy has ended early.
 #[derive(Debug, PartialEq, Eq)]
 pub enum SyncAbort {
-    /// It came to nothing, for this reason.
     Failed(String),
     /// Another node goes on, or this one later.
     Left,
@@ -50,7 +48,6 @@ pub struct SyncImporter<'o> {
 }
 
 impl<'o> SyncImporter<'o> {
-    /// Nothing of the table has come yet.
     pub fn new(context: &'o NodeContext, job: &'o SyncJob) -> Self {
         Self {
             context,

@@ -145,7 +145,6 @@ fn jobs(context: &NodeContext) -> Vec<SyncJob> {
         .collect()
 }
 
-/// Copies a table once.
 async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     let (tenant, name) = (job.tenant.clone(), job.name.clone());
     let own = Arc::clone(context);

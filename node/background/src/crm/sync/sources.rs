@@ -163,7 +163,6 @@ fn from_line(mut taking: SyncImporter<'_>, host: &LineLookup) -> Result<(), Sync
     Ok(())
 }
 
-/// Imports JSON objects as rows.
 pub(super) struct JsonRows {
     /// Matching headings is slow, and most rows have the keys of the previous one.
     layouts: BTreeMap<Vec<String>, Result<CustomerColumns, String>>,

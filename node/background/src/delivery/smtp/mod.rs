@@ -28,7 +28,6 @@ pub struct Accepted {
     pub rejected: Vec<(String, Failure)>,
 }
 
-/// The secret of a login.
 pub enum Secret {
     /// For PLAIN or LOGIN.
     Password(String),

@@ -41,7 +41,6 @@ const BAD_ADDRESS: &[&str] = &[
 /// A shorter id could be guessed to forge a bounce, and a longer one would not fit on a header line.
 const ID_BYTES: RangeInclusive<usize> = 8..=900;
 
-/// The step of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Mail,

@@ -53,7 +53,6 @@ pub(super) struct TrunkUse {
     pub legs: Vec<Span>,
 }
 
-/// One pass.
 struct Pass<'r> {
     report: &'r Report<'r>,
     rows: &'r dyn RowsRead,

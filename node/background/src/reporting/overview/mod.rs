@@ -64,7 +64,6 @@ pub struct Request {
     pub sees_costs: bool,
     /// The reader may see customers' segments.
     pub sees_segments: bool,
-    /// The language.
     pub language: Language,
     /// The origin of links to calls: empty for relative links, `None` for no links.
     pub origin: Option<String>,

@@ -27,7 +27,6 @@ use crate::delivery::report_files::{TempReport, UNFINISHED, report_dir};
 use crate::delivery::spreadsheet::Sheet;
 use crate::reporting::limits;
 
-/// The contents of a file.
 #[derive(Clone, Debug)]
 pub enum ExportContents {
     /// Figures of intervals.
@@ -39,15 +38,12 @@ pub enum ExportContents {
 /// A file that is to be written.
 #[derive(Clone, Debug)]
 pub struct ExportTable {
-    /// Its contents.
     pub contents: ExportContents,
     /// The things that its reader sees.
     pub scope: AccessScope,
     /// How much of callers the records of calls tell.
     pub mask: Mask,
-    /// Its form.
     pub format: ReportFormat,
-    /// The time zone of its times.
     pub zone: TimeZone,
 }
 
@@ -177,7 +173,6 @@ pub async fn export_with(
     making.await.unwrap_or_else(|why| Err(why.to_string()))
 }
 
-/// The type of a file, as browsers and mail programs name it.
 pub fn content_type(format: ReportFormat) -> &'static str {
     match format {
         ReportFormat::Xlsx => "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",

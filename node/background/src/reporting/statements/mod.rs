@@ -109,7 +109,6 @@ impl GeneratedStatement {
         self.now.clone().ok_or_else(|| gone.to_owned())
     }
 
-    /// The statement for a reader.
     pub fn view(&self, reader: StatementAudience) -> api::Statement {
         shown::statement(self, reader)
     }
@@ -247,7 +246,6 @@ named_enum! {
 }
 
 impl StatementFileFormat {
-    /// The type of its files, as browsers and mail programs name it.
     pub fn content_type(self) -> &'static str {
         match self {
             Self::Page => "text/html; charset=utf-8",

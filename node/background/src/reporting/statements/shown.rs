@@ -64,7 +64,6 @@ fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
     path
 }
 
-/// The statement for a reader.
 pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) -> api::Statement {
     let (month, language) = (&made.month, reader.language);
     let sent = made.sent.as_ref();

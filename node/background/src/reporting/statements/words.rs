@@ -25,7 +25,6 @@ pub(super) enum LineValue {
 /// A title, and how the number is counted.
 type Texts = [&'static str; 2];
 
-/// A line of a statement.
 pub(super) struct LineDefinition {
     /// The part of the statement in which it stands.
     pub(super) part: &'static str,
@@ -129,7 +128,6 @@ impl LineDefinition {
         }
     }
 
-    /// Its number in a statement.
     pub(super) fn number(&self, statement: &Statement) -> Option<u64> {
         match self.value {
             LineValue::Calls(figure) => Some(statement.count(figure)),
@@ -173,7 +171,6 @@ fn level(language: Language, agreed: &SlaSpec) -> String {
     }
 }
 
-/// A unit that has a price.
 pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
     let words = match per {
         PricedUnit::Call => ["handled calls", "有效通话（次）"],
@@ -205,7 +202,6 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
     translate(words, language)
 }
 
-/// The words for this language.
 pub(super) fn translate([english, chinese]: [&str; 2], language: Language) -> String {
     match language {
         Language::En | Language::Pack(_) => english.to_owned(),
@@ -250,7 +246,6 @@ pub(super) const LABELS: &[(&str, [&str; 2])] = &[
     ]),
 ];
 
-/// The label of this name.
 pub(super) fn label(name: &str, language: Language) -> String {
     if let Some(medium) = Medium::from_name(name) {
         return channel(medium, language).to_owned();

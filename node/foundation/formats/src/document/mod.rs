@@ -18,7 +18,6 @@ pub const MEDIA_TYPE: &str = "text/html; charset=utf-8";
 pub const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; media-src 'self'; \
     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// A page.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Document {
     /// BCP 47 language tag.
@@ -33,7 +32,6 @@ pub struct Document {
     pub form: Option<Form>,
     /// Shown prominently before the content.
     pub warnings: Vec<String>,
-    /// The content.
     pub sections: Vec<Section>,
     /// Text or links after the content.
     pub footer: Vec<Cell>,
@@ -55,11 +53,9 @@ impl Document {
 /// A titled part of a page. Its contents appear in the order of these fields.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Section {
-    /// The heading.
     pub title: String,
     /// Key figures.
     pub tiles: Vec<Tile>,
-    /// Charts.
     pub charts: Vec<Chart>,
     /// Tables; those without rows are omitted.
     pub tables: Vec<Table>,
@@ -82,9 +78,7 @@ impl Section {
 /// A key figure.
 #[derive(Clone, Debug, Serialize)]
 pub struct Tile {
-    /// Its name.
     pub label: String,
-    /// Its value.
     pub value: Cell,
     /// Context, such as the goal.
     pub detail: String,
@@ -95,11 +89,9 @@ pub struct Tile {
 pub struct Table {
     /// Its accessible name, also displayed if it differs from the section's title.
     pub title: String,
-    /// Column headers.
     pub heads: Vec<String>,
     /// How many leading columns are left-aligned; the others hold numbers.
     pub text_columns: usize,
-    /// Rows.
     pub rows: Vec<Vec<Cell>>,
     /// The reader has to expand it.
     pub is_collapsed: bool,
@@ -118,7 +110,6 @@ impl Table {
     }
 }
 
-/// A value.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Cell {
     /// The text, or the accessible name of an audio player.
@@ -132,7 +123,6 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// Plain text.
     pub fn new(text: impl ToString) -> Self {
         Self::link(text, None)
     }
@@ -152,29 +142,24 @@ impl Cell {
 pub struct Form {
     /// Links to common selections.
     pub presets: Vec<Cell>,
-    /// Its fields.
     pub fields: Vec<Field>,
     /// The button's label.
     pub submit: &'static str,
 }
 
-/// A form field.
 #[derive(Clone, Debug, Serialize)]
 pub struct Field {
     /// An HTML input type, or `select`.
     pub kind: &'static str,
     /// The query parameter.
     pub name: String,
-    /// Its label.
     pub label: &'static str,
-    /// The current value.
     pub value: String,
     /// The values and labels of a `select`.
     pub options: Vec<(String, String)>,
 }
 
 impl Field {
-    /// A field without options.
     pub fn new(kind: &'static str, name: &str, label: &'static str, value: &str) -> Self {
         Self {
             kind,

@@ -6,7 +6,6 @@ use strowger_api::{CustomerLine, Kind, KindField, RecordLine, split_values};
 
 use crate::table::{CellFormat, Error, Field, Locale, Row, Schema, Table, cell, fold};
 
-/// Headings of a customer ID.
 pub const CUSTOMER_ID: &str =
     "customerid customernumber customerno kundennummer kundennr kundenid kdnr 客户编号 客户号";
 
@@ -137,7 +136,6 @@ pub fn schema_with<'k>(
     schema
 }
 
-/// The schema for records of a type.
 pub fn record_schema(kind: &Kind) -> Schema {
     let customer = Field::new("customer", &format!("{CUSTOMER_ID} kunde 客户"));
     schema_with(
@@ -150,7 +148,6 @@ pub fn record_schema(kind: &Kind) -> Schema {
     )
 }
 
-/// The schema for customers.
 pub fn customer_schema(kind: &Kind) -> Schema {
     let built_in = [
         Field::new(

@@ -2,7 +2,6 @@
 
 use crate::table::Error;
 
-/// Bytes of one row.
 pub const ROW_BYTES: usize = 1 << 20;
 
 /// Columns that hold a value.

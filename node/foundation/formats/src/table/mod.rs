@@ -52,7 +52,6 @@ impl Error {
         }
     }
 
-    /// The same error on this line.
     #[must_use]
     pub fn at(self, line: u64) -> Self {
         Self {

@@ -26,7 +26,6 @@ const COLUMNS: [&str; 11] = [
 const EXTENSION: &str =
     "extensionnumber extensionno ext extn exten nebenstelle durchwahl 分机 分机号";
 
-/// The columns of an extension table.
 pub fn extensions() -> Schema {
     let verbatim = |field: Field| Field {
         is_verbatim: true,
@@ -102,7 +101,6 @@ fn omits_passwords(table: &Table) -> bool {
     table.has("voicemail") && !table.has("password") && !table.has("secret")
 }
 
-/// The columns of a phone table.
 pub fn phones() -> Schema {
     Schema::new([
         Field::new("mac", "macaddress macadresse mac地址"),
@@ -191,7 +189,6 @@ fn is_digits(text: &str) -> bool {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent columns")]
 pub struct User {
-    /// Its line.
     pub line: u64,
     /// The extension; the caller checks it against the dial plan.
     pub extension: String,
@@ -205,9 +202,7 @@ pub struct User {
     pub caller_id: Option<String>,
     /// The caller ID of emergency calls.
     pub emergency_caller_id: Option<String>,
-    /// The pickup group.
     pub pickup: Option<String>,
-    /// Whether it has a voicemail box.
     pub voicemail: bool,
     /// The voicemail PIN.
     pub pin: Option<String>,

@@ -31,7 +31,6 @@ impl RawTable {
         Ok(tables)
     }
 
-    /// The separator, for delimited text.
     pub fn separator(&self) -> Option<char> {
         self.0.separator()
     }

@@ -54,7 +54,6 @@ impl Field {
         }
     }
 
-    /// The same field with this form.
     #[must_use]
     pub fn with_format(self, form: CellFormat) -> Self {
         Self { form, ..self }

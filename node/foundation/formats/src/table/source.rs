@@ -12,12 +12,10 @@ use crate::table::delimited::Delimited;
 use crate::table::encoding::Lines;
 use crate::table::{Error, Row, limits};
 
-/// Where a table's bytes are.
 #[derive(Clone, Debug)]
 pub enum Source {
     /// An open regular file, so that replacing it between two passes changes nothing.
     File(Arc<File>),
-    /// Memory.
     Bytes(Arc<[u8]>),
 }
 

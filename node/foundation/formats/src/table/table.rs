@@ -75,7 +75,6 @@ pub struct Row {
 }
 
 impl Row {
-    /// The cells that are not empty.
     pub fn non_empty_cells(&self) -> impl Iterator<Item = &str> {
         self.cells
             .iter()
@@ -87,7 +86,6 @@ impl Row {
 /// A scanned table.
 #[derive(Debug)]
 pub struct Table {
-    /// Its columns.
     pub columns: Vec<Column>,
     /// What was assumed or skipped, for the user to read.
     pub notes: Vec<String>,
@@ -97,7 +95,6 @@ pub struct Table {
     pub sheet: Option<String>,
     /// The number of data rows.
     pub row_count: u64,
-    /// The header row, if it has one.
     pub header: Option<Row>,
     grid: Grid,
     locale: Locale,
@@ -454,7 +451,6 @@ impl Table {
         Err(Error::new(what, next).at(self.header.as_ref().map_or(1, |row| row.line)))
     }
 
-    /// The separator, for delimited text.
     pub fn separator(&self) -> Option<char> {
         self.grid.separator()
     }

@@ -182,7 +182,6 @@ impl BlobSource for Blobs {
     }
 }
 
-/// Where sound files come from.
 pub trait BlobSource: Send + Sync + 'static {
     /// The verified bytes of a blob held on this node.
     fn blob(&self, id: BlobId) -> Option<Vec<u8>>;

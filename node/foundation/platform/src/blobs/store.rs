@@ -18,7 +18,6 @@ pub struct BlobStore {
 /// A file of the store, as an examination found it.
 #[derive(Clone, Debug)]
 pub struct BlobCheck {
-    /// Where it lies.
     pub path: PathBuf,
     /// The hash in its name.
     pub id: BlobId,
@@ -76,7 +75,6 @@ impl BlobStore {
         }
     }
 
-    /// The path of a blob.
     pub fn path(&self, id: BlobId) -> PathBuf {
         let digits = hex::encode(id.0);
         self.folder

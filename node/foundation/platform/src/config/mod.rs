@@ -60,11 +60,9 @@ const NODE_NUMBER_MAX: u64 = 9_999;
 /// The node file, checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// The file itself.
     pub file: PathBuf,
     /// Number of the node, from 1.
     pub id: u64,
-    /// Folder of the node's data.
     pub data: PathBuf,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
@@ -78,11 +76,9 @@ pub struct NodeConfig {
     pub voice: String,
     /// BGP peers and the address hook.
     pub routing: routing::RoutingConfig,
-    /// Addresses and ports it listens on.
     pub listen: ListenConfig,
     /// Limits for outsiders.
     pub limits: LimitsConfig,
-    /// Where and how much it logs.
     pub log: LogConfig,
     /// The mail server for messages in mailboxes; `None` = there is none.
     pub mail: Option<MailConfig>,
@@ -90,7 +86,6 @@ pub struct NodeConfig {
     pub tls: Option<TlsFiles>,
     /// The archive of recordings, if there is one.
     pub archive: Option<Archive>,
-    /// Continuous backup, if it has a destination.
     pub backup: Option<crate::continuous_backup::Settings>,
     /// The proxy for outbound HTTP; `None` = the environment's.
     pub proxy: Option<ProxySettings>,
@@ -100,7 +95,6 @@ pub struct NodeConfig {
     pub postgres: Option<reporting::PostgresConfig>,
 }
 
-/// Addresses and ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenConfig {
     /// The node's own address: API and cluster. SIP is served on service addresses.
@@ -143,7 +137,6 @@ pub struct ListenConfig {
 pub struct TlsFiles {
     /// The certificate, and then those between it and its authority.
     pub certificate: PathBuf,
-    /// Its private key.
     pub key: PathBuf,
 }
 
@@ -156,12 +149,10 @@ pub struct LimitsConfig {
     pub trusted_sources: Vec<ipnet::IpNet>,
 }
 
-/// The way of e-mail.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct MailConfig {
     /// The server that takes it, such as `smtps://mail.example`.
     pub server: String,
-    /// The address of the sender.
     pub from: String,
     /// User and password at the server, if it wants them.
     pub login: Option<(String, String)>,
@@ -182,7 +173,6 @@ impl std::fmt::Debug for MailConfig {
     }
 }
 
-/// Logging.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
     /// The log file, JSON lines; `None` = standard error only.
@@ -201,18 +191,14 @@ pub struct LogConfig {
     pub numbers: bool,
 }
 
-/// How much is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLevel {
     /// Defects and loss of data.
     Error,
     /// Things an operator should look into.
     Warn,
-    /// Events.
     Info,
-    /// Details of events.
     Debug,
-    /// Everything.
     Trace,
 }
 
@@ -240,7 +226,6 @@ impl NodeConfig {
     /// The data folder of the package's service.
     pub const SERVICE_DATA: &str = "/var/lib/strowger/data";
 
-    /// True for the node file of the package's service.
     pub fn is_packaged_service(&self) -> bool {
         self.file == Path::new(Self::OF_SERVICE)
     }

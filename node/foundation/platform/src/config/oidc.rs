@@ -14,9 +14,7 @@ use crate::toml_reader::{Located, Section};
 /// This cluster's registration at an identity provider.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Oidc {
-    /// The issuer URL.
     pub issuer: String,
-    /// The client ID.
     pub client_id: String,
     /// The client secret; `None` for a public client.
     pub client_secret: Option<String>,

@@ -12,18 +12,13 @@ use crate::fault::OperatorError;
 use crate::http_client::parse_ca_certificates;
 use crate::toml_reader::{Located, Section};
 
-/// A PostgreSQL database and its login.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PostgresConfig {
     /// A host name, an IP address, or the directory of a Unix socket.
     pub host: String,
-    /// The port.
     pub port: u16,
-    /// The role.
     pub user: String,
-    /// Its password.
     pub password: Option<String>,
-    /// The database.
     pub database: String,
     /// TLS is required, and the server's certificate is verified.
     pub uses_tls: bool,

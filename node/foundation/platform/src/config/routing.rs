@@ -14,7 +14,6 @@ use crate::toml_reader::Section;
 pub struct RoutingConfig {
     /// Routed networks, each with a router that announces it.
     pub bgp_peers: Vec<(IpNet, IpAddr)>,
-    /// The address hook, if there is one.
     pub hook: Option<HookConfig>,
 }
 

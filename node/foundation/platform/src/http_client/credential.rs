@@ -22,13 +22,9 @@ const AUTHORIZATION: &str = "Authorization";
 /// Finds an integration's credential anew for each request, so that changes apply at once.
 #[derive(Clone)]
 pub struct Credential {
-    /// Stores the secrets.
     pub cluster: Cluster,
-    /// Has the site.
     pub state: SharedState,
-    /// Opens the secrets.
     pub vault: Arc<Vault>,
-    /// The site's tenant.
     pub tenant: TenantId,
     /// As in `applies_to`, such as `webhook:shop`.
     pub integration: String,

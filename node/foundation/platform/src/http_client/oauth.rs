@@ -22,7 +22,6 @@ const DEFAULT_LIFETIME_S: u64 = 3_600;
 /// One entry for each grant that was configured since the start, shared by all its users.
 static CACHE: Mutex<BTreeMap<String, Arc<Mutex<Tokens>>>> = Mutex::new(BTreeMap::new());
 
-/// An OAuth 2 client.
 #[derive(Clone, PartialEq, Eq)]
 pub struct OAuth {
     pub(crate) token_url: String,
@@ -41,7 +40,6 @@ pub struct Tokens {
     pub grant: String,
     /// Counts renewals.
     pub serial: u64,
-    /// The access token.
     pub access: String,
     refresh: Option<String>,
     renew_at_ms: u64,

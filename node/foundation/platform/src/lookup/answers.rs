@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use strowger_model::site::LookupSpec;
 
-/// Fields by name.
 pub type Fields = BTreeMap<String, String>;
 
 /// The answer about a key.
@@ -13,7 +12,6 @@ pub type Fields = BTreeMap<String, String>;
 pub enum LookupResult {
     /// These wanted fields, at least one.
     Found(Fields),
-    /// The key is unknown there.
     Unknown,
     /// The host is there and tells nothing about this key, for this reason. Other keys may do better.
     Refused(String),

@@ -16,13 +16,9 @@ use tokio::time::Instant;
 use super::answers::{Fields, LookupResult};
 use crate::lookup::circuit_breaker::LookupCircuit;
 
-/// The customers of a tenant.
 pub struct CustomerLookup {
-    /// Has their rows.
     pub cluster: Cluster,
-    /// The tenant.
     pub tenant: TenantId,
-    /// How numbers are written there.
     pub numbering: Numbering,
     /// The wanted fields.
     pub spec: LookupSpec,

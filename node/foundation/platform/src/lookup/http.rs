@@ -24,7 +24,6 @@ use crate::lookup::limits;
 /// The place of the key in an address.
 pub const KEY: &str = "{key}";
 
-/// An HTTP address that is asked.
 pub struct HttpLookup {
     client: Client,
     url: String,

@@ -46,11 +46,9 @@ pub const STRANGE: &str = "malformed response";
 pub trait LineTransport: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> LineTransport for T {}
 
-/// Lines in both directions.
 pub type LineConnection = Framed<Box<dyn LineTransport>, LinesCodec>;
 type ReplySender = oneshot::Sender<Result<LookupResult, String>>;
 
-/// A question on its way to the connection.
 struct LineRequest {
     key: String,
     /// The host must not write the key down.
@@ -58,7 +56,6 @@ struct LineRequest {
     answer: ReplySender,
 }
 
-/// A program that is asked on lines.
 pub struct LineLookup {
     /// `HOST:PORT`.
     address: String,

@@ -49,15 +49,12 @@ use crate::secrets::Vault;
 /// The counts of one look-up on this node since it started, or since the site changed it.
 #[derive(Clone, Debug)]
 pub struct LookupCounts {
-    /// Its name.
     pub name: String,
-    /// Questions by outcome.
     pub outcomes: [(&'static str, u64); 5],
     /// Time that their answers took, ms.
     pub took_ms: u64,
 }
 
-/// The things of which a source is made.
 #[derive(Clone, PartialEq)]
 struct Made {
     spec: LookupSpec,

@@ -26,7 +26,6 @@ const LISTING_BYTES: u64 = 4 << 20;
 /// The version ID of an object that was written while versioning was off.
 const UNVERSIONED: &str = "null";
 
-/// An S3-compatible store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct S3 {
     pub(crate) bucket: Bucket,

@@ -12,12 +12,10 @@ use super::{Vault, open_with, seal_with};
 const PENDING_LOGIN: &[u8] = b"pending single sign-on";
 
 impl Vault {
-    /// Seals a user's TOTP key for the log.
     pub fn seal_totp_key(&self, user: &UserRow, key: &[u8]) -> Vec<u8> {
         seal_with(&self.seal, &totp_name(user), key)
     }
 
-    /// The committed TOTP key of a user.
     pub fn totp_key(&self, rows: &dyn RowsRead, user: &UserRow) -> Option<Vec<u8>> {
         let name = totp_name(user);
         open_with(&self.seal, &name, &rows.get(Table::Secret, &name)?)

@@ -55,7 +55,6 @@ const DELEGATED: [(&str, &str, &str); 12] = [
     ("pause", "", "limit_s productive"),
 ];
 
-/// The keys that hold call destinations.
 const TARGET_KEYS: [&str; 7] = [
     "target",
     "closed",

@@ -26,10 +26,8 @@ pub(crate) fn parse(site: &Site, text: &str) -> Option<Result<Target, String>> {
     })
 }
 
-/// What to do about an error of [`parse`].
 pub(crate) const REMEDY: &str = "add its parking slot, extension or feature code to the site file";
 
-/// The label of such a key.
 pub(super) fn label(site: &Site, number: &str) -> Option<String> {
     if site.is_parking(number) {
         return Some(format!("Park {number}"));

@@ -8,7 +8,6 @@ use strowger_model::site::Site;
 /// Letters of a hardware address in the name of a file.
 const MAC_LETTERS: usize = 12;
 
-/// A maker of phones. Each has its own names of files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneVendor {
     /// Asks for `<mac>.cfg`, and before for a file of its model.
@@ -28,7 +27,6 @@ pub enum PhoneVendor {
 pub enum TemplateEscaping {
     /// A line for each setting.
     Lines,
-    /// XML.
     Xml,
 }
 
@@ -47,7 +45,6 @@ impl PhoneVendor {
         }
     }
 
-    /// The form of its files.
     pub fn escaping(self) -> TemplateEscaping {
         match self {
             Self::Yealink => TemplateEscaping::Lines,
@@ -72,7 +69,6 @@ pub struct Model {
     pub name: &'static str,
     /// The phones it stands for.
     pub phones: &'static str,
-    /// Their maker.
     pub maker: PhoneVendor,
     /// Extensions one of them can have.
     pub lines: usize,
@@ -126,12 +122,10 @@ pub static MODELS: &[Model] = &[
     model("snom-d8xx", "Snom D812 to D865", Snom, (12, 24), SNOM),
 ];
 
-/// The built-in model with this name.
 pub fn built_in(name: &str) -> Option<&'static Model> {
     MODELS.iter().find(|model| model.name == name)
 }
 
-/// A model as a site has it.
 pub struct ResolvedModel {
     /// The built-in model, or the one it is like.
     pub model: &'static Model,
@@ -156,7 +150,6 @@ pub fn find_model(site: &Site, name: &str) -> Option<ResolvedModel> {
     })
 }
 
-/// The names of all models of a site.
 pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
     let own = site.provisioning.models.keys();
     let own = own.filter(|name| built_in(name).is_none());
@@ -169,7 +162,6 @@ pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
 /// The name of a file that a phone asks for, if it has a hardware address.
 #[derive(Debug, PartialEq, Eq)]
 pub struct RequestedFile {
-    /// The hardware address.
     pub mac: Mac,
     /// The letters before it, in small ones.
     before: String,

@@ -20,7 +20,6 @@ const POLY_NAME_BYTES: usize = 40;
 /// The `phonebook` variable of a template.
 #[derive(Clone, Debug, Serialize)]
 pub struct Phonebook {
-    /// Where the phone fetches it.
     pub url: String,
     /// The same without scheme and file name.
     pub path: String,
@@ -31,9 +30,7 @@ pub struct Phonebook {
 /// An extension or shared contact.
 #[derive(Clone, Debug, Serialize)]
 pub struct PhonebookEntry {
-    /// The display name.
     pub name: String,
-    /// The number to dial.
     pub number: String,
 }
 

@@ -20,7 +20,6 @@ use crate::limits;
 pub struct Settings {
     /// The hardware address: twelve hexadecimal digits in small letters.
     pub mac: String,
-    /// The name of the model.
     pub model: String,
     /// The lines, one for each extension.
     pub lines: Vec<Line>,
@@ -42,7 +41,6 @@ pub struct Settings {
     pub authority: String,
     /// How long a registration is to last, s.
     pub expires_s: u32,
-    /// Whether calls are answered without a hand.
     pub auto_answer: bool,
     /// The lamps, as many as the model has keys for.
     pub lamps: Vec<BlfKey>,
@@ -50,19 +48,15 @@ pub struct Settings {
     pub pickup: String,
     /// The code that plays the messages of the extension.
     pub messages: String,
-    /// The time zone.
     pub zone: Zone,
-    /// The company phonebook, if the site enables it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phonebook: Option<Phonebook>,
 }
 
-/// A line of a phone.
 #[derive(Clone, Debug, Serialize)]
 pub struct Line {
     /// From 1.
     pub number: usize,
-    /// Its extension.
     pub extension: String,
     /// The name on the display.
     pub label: String,
@@ -71,22 +65,18 @@ pub struct Line {
 /// A service address.
 #[derive(Clone, Debug, Serialize)]
 pub struct Server {
-    /// The IP address.
     pub address: String,
     /// The port for SIP over UDP.
     pub port: u16,
-    /// The port for SIP over TLS.
     pub tls_port: u16,
 }
 
-/// A key with a lamp.
 #[derive(Clone, Debug, Serialize)]
 pub struct BlfKey {
     /// The key, from 1. The first keys are those of the lines.
     pub key: usize,
     /// The number whose state it shows, and that it dials.
     pub number: String,
-    /// The name beside it.
     pub label: String,
 }
 

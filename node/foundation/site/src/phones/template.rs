@@ -63,7 +63,6 @@ fn words(error: &Error) -> String {
     }
 }
 
-/// A value as it may stand in a file of this form.
 pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
     let mut text = String::with_capacity(value.len());
     // XML 1.0 §2.2 also excludes these two noncharacters.

@@ -8,33 +8,26 @@ use serde::Serialize;
 const HOUR: i32 = 3_600;
 const DAY: i32 = 24 * HOUR;
 
-/// A time zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Zone {
     /// Its name in the IANA database.
     pub name: String,
-    /// Its rule.
     pub rule: String,
     /// How far its time is ahead of UTC outside summer time, s.
     pub offset_s: i32,
     /// The same in hours, such as `+1`, `-3:30` or `0`.
     pub offset: String,
-    /// Its summer time.
     pub summer: Option<DstRule>,
 }
 
-/// Summer time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DstRule {
     /// How far clocks are put forward, s.
     pub extra_s: i32,
-    /// When it begins.
     pub begins: DstTransition,
-    /// When it ends.
     pub ends: DstTransition,
 }
 
-/// When clocks are changed, each year.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DstTransition {
     /// 1 is January.

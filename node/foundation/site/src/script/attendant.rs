@@ -13,7 +13,6 @@ use crate::{range, words};
 /// Longer names would take too long to spell out.
 const DIRECTORY_NAME_MAX: usize = 64;
 
-/// The feature level of variable targets.
 const VARIABLE_TARGET_LEVEL: u32 = 3;
 
 /// The same keys for menus and flows.

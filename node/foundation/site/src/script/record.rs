@@ -20,7 +20,6 @@ pub(super) const KIND: Kind = kind(
     ],
 );
 
-/// The keys that only such a step has.
 pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::text(
         "record",

@@ -5,7 +5,6 @@ use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::ivr::flow::secure_dtmf::DIGITS;
 use strowger_model::site::{Attribute, DigitRule, FlowStep, Site};
 
-/// All steps of the flows of a site, each with its flow.
 pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)> {
     let flows = site.flows.iter();
     flows.flat_map(|(flow, spec)| spec.steps.iter().map(move |step| (flow, step)))
@@ -18,7 +17,6 @@ fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
     fields.map(String::as_str).collect()
 }
 
-/// The names of the values that a step sets.
 pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s str> {
     match step {
         FlowStep::Set { name, .. } => vec![name.as_str()],
@@ -48,7 +46,6 @@ pub(crate) fn variables_set<'s>(site: &'s Site, step: &'s FlowStep) -> Vec<&'s s
     }
 }
 
-/// The names of the values that a step uses.
 pub(super) fn variables_used(step: &FlowStep) -> Vec<&str> {
     match step {
         FlowStep::When { name, .. } => vec![name.as_str()],

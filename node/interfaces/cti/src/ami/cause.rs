@@ -84,7 +84,6 @@ impl Message<'_> {
     }
 }
 
-/// The name of a Q.850 cause.
 pub(super) fn cause_text(cause: u16) -> &'static str {
     match cause {
         1 => "Unallocated (unassigned) number",

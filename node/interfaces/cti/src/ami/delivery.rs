@@ -25,7 +25,6 @@ pub(crate) struct Rendered {
     filtered: Mutex<BTreeMap<(Dialplan, Selection), Arc<Events>>>,
 }
 
-/// How a session receives its events.
 pub(super) struct Delivery {
     dialplan: Dialplan,
     second_start: Instant,

@@ -8,7 +8,6 @@ use bytes::{Buf, BytesMut};
 /// A longer request closes the connection.
 pub const REQUEST_BYTES: usize = 16 * 1_024;
 
-/// An action with its headers.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Request(Vec<(String, String)>);
 

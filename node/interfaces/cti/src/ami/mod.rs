@@ -97,7 +97,6 @@ struct Manager {
     originates: Vec<Originate>,
 }
 
-/// Serves one connection.
 pub(crate) async fn serve(cti: Arc<Cti>, mut connection: Connection) -> io::Result<()> {
     let result = converse(cti, &mut connection).await;
     if let Err(error) = &result

@@ -108,7 +108,6 @@ impl Manager {
         response.done("Queue stats reset successfully")
     }
 
-    /// The queues in scope, or only one of them.
     pub(super) fn queues(&self, only: Option<&str>) -> Outcome<Vec<Queue>> {
         let scope = self.session.authorize(ops::queue_list::OPERATION)?.scope;
         let (tenant, site) = tenant_and_site(&self.cti.context)?;

@@ -10,7 +10,6 @@ const DETAIL_CHARS: usize = 400;
 /// The schema spells it so.
 const RESOURCE: &str = "systemResourceAvailibility";
 
-/// The response to a service request.
 pub(super) type Response = Result<Element, Failure>;
 
 /// An ECMA-269 error value, with an explanation.
@@ -46,7 +45,6 @@ impl Failure {
         }
     }
 
-    /// A mandatory parameter is absent.
     pub fn missing(name: &str) -> Self {
         Self::operation(
             "invalidParameterValue",
@@ -79,7 +77,6 @@ impl From<ApiError> for Failure {
     }
 }
 
-/// The text of a mandatory parameter.
 pub(super) fn required<'r>(request: &'r Element, name: &str) -> Result<&'r str, Failure> {
     request.value(name).ok_or_else(|| Failure::missing(name))
 }

@@ -37,7 +37,6 @@ const NAMESPACE: &str = "http://www.ecma-international.org/standards/ecma-323/cs
 /// The namespace of DMCC's services and private data.
 const AVAYA: &str = "http://www.avaya.com/csta";
 
-/// Serves one client until its session ends.
 pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<()> {
     let mut link = Link {
         connection,

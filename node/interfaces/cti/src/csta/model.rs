@@ -14,7 +14,6 @@ use super::xml::Element;
 use crate::limits::CSTA_CALL_DATA_BYTES;
 use crate::view::{self, Leg};
 
-/// The prefix of a queue's device ID.
 pub(super) const QUEUE: &str = "queue:";
 
 named_enum! {
@@ -126,7 +125,6 @@ impl Call {
         }
     }
 
-    /// The connection of a device.
     pub fn connection_at(&self, device: &str) -> Option<&Connection> {
         self.connections
             .iter()
@@ -167,7 +165,6 @@ impl Call {
         private_data(self.variables())
     }
 
-    /// The call data, if any.
     pub fn variables(&self) -> Option<Element> {
         let variables = &self.source.variables;
         let items = variables.iter().map(|(name, value)| {

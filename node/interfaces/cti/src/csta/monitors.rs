@@ -12,14 +12,12 @@ use crate::view::Update;
 
 const ID: &str = "monitorCrossRefID";
 
-/// What a monitor observes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum MonitorObject {
     /// A device, and calls while they are at it.
     Device(String),
     /// Every call from its arrival at a device until it is cleared.
     CallsVia(String),
-    /// One call.
     Call(String),
 }
 

@@ -12,21 +12,18 @@ use quick_xml::events::Event;
 const DEPTH_MAX: usize = 32;
 const COMMENT: &str = "#comment";
 
-/// An XML element.
 #[derive(Clone, Debug, Default)]
 pub struct Element {
     /// The local name.
     pub name: Cow<'static, str>,
     /// The unescaped character data.
     pub text: String,
-    /// The child elements, in order.
     pub children: Vec<Element>,
     /// The default namespace to declare when it is written.
     pub namespace: Option<&'static str>,
 }
 
 impl Element {
-    /// An empty element.
     pub fn new(name: impl Into<Cow<'static, str>>) -> Self {
         Self {
             name: name.into(),
@@ -47,17 +44,14 @@ impl Element {
         Self::leaf(COMMENT, text.replace("--", "- - "))
     }
 
-    /// Appends a child.
     pub fn with(self, child: Self) -> Self {
         self.with_all([child])
     }
 
-    /// Appends a child with text.
     pub fn with_text(self, name: &'static str, text: impl ToString) -> Self {
         self.with(Self::leaf(name, text))
     }
 
-    /// Appends children.
     pub fn with_all(mut self, children: impl IntoIterator<Item = Self>) -> Self {
         self.children.extend(children);
         self
@@ -70,7 +64,6 @@ impl Element {
             .rfold(self, |child, name| Self::new(*name).with(child))
     }
 
-    /// Declares its default namespace.
     pub fn in_namespace(mut self, namespace: &'static str) -> Self {
         self.namespace = Some(namespace);
         self

@@ -427,7 +427,6 @@ fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
     Ok(Action::UserEvent(headers))
 }
 
-/// The way to take part that a command names.
 fn monitoring_mode(word: Option<&str>) -> Result<MonitorMode, ApiError> {
     let word = word.unwrap_or(MonitorMode::Hears.as_str());
     MonitorMode::from_name(word).ok_or_else(|| {

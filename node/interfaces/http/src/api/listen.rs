@@ -48,19 +48,14 @@ use crate::limits;
 
 pub use self::eviction::ConnectionAuth;
 
-/// The interface cannot listen.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ListenError {
-    /// The address cannot be bound.
     #[error("SW0107: the REST API cannot listen on {address}: {source}")]
     Bind {
-        /// The address.
         address: SocketAddr,
-        /// The system's error.
         source: io::Error,
     },
-    /// TLS cannot be set up.
     #[error("SW0109: TLS setup failed for the REST API: {0}")]
     Tls(#[from] rustls::Error),
     /// The address needs TLS.
@@ -68,7 +63,6 @@ pub enum ListenError {
     NoCertificate(SocketAddr),
 }
 
-/// Address of a client.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
 
@@ -254,7 +248,6 @@ struct Held {
     gone: CancellationToken,
 }
 
-/// The places for connections.
 struct Places {
     /// Places for all clients.
     common: Arc<Semaphore>,
@@ -266,7 +259,6 @@ struct Places {
     per_token: usize,
     /// Reserved for clients on this machine, when all others are taken.
     kept: Arc<Semaphore>,
-    /// Connections accepted so far.
     accepted: u64,
 }
 
@@ -387,7 +379,6 @@ impl Places {
     }
 }
 
-/// Everything needed to serve a connection.
 #[derive(Clone)]
 struct Host {
     acceptor: Option<TlsAcceptor>,

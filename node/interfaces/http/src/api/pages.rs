@@ -18,11 +18,9 @@ use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Bypass;
 
-/// A file of the pages.
 pub(super) struct StaticAsset {
     /// Its path below `/page/`.
     pub name: &'static str,
-    /// Its text.
     pub text: &'static str,
 }
 
@@ -163,27 +161,22 @@ impl StaticAsset {
     }
 }
 
-/// The page of an agent.
 pub async fn agent_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "agent.html")
 }
 
-/// The user portal.
 pub async fn portal_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "portal.html")
 }
 
-/// The wallboard.
 pub async fn wallboard_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "wall.html")
 }
 
-/// The quality review page.
 pub async fn review_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "review.html")
 }
 
-/// A file that the pages use.
 pub async fn serve_asset(
     Bypass(context): Bypass,
     headers: HeaderMap,

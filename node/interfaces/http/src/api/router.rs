@@ -58,7 +58,6 @@ fn routes() -> Vec<Route> {
     routes
 }
 
-/// The maximum size of a JSON body.
 pub(super) fn body_limit(class: Class) -> usize {
     match class {
         Class::Standard | Class::Account | Class::Login | Class::Probe => limits::BODY_BYTES_MAX,

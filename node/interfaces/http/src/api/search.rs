@@ -20,7 +20,6 @@ routes! {
     history_search => search,
 }
 
-/// The longest search text.
 pub(super) const QUERY_BYTES: usize = 256;
 /// Searches take turns, so that scans use at most one core.
 pub(super) static SEARCHING: Semaphore = Semaphore::const_new(1);

@@ -115,7 +115,6 @@ async fn buffer(request: Request) -> (Request, Bytes) {
     (Request::from_parts(parts, body), bytes)
 }
 
-/// What an operation accepts.
 struct Inputs {
     query: BTreeSet<String>,
     is_csv_query: bool,

@@ -33,12 +33,9 @@ pub struct BoardCache {
     pub(crate) live: LiveCache,
 }
 
-/// The things on which the answer to a reader depends.
 #[derive(PartialEq)]
 pub struct BoardCacheKey {
-    /// The things that the reader sees.
     pub scope: AccessScope,
-    /// The reader's role.
     pub role: Role,
     /// True if names of people outside are hidden from the reader.
     pub hides_names: bool,
@@ -47,7 +44,6 @@ pub struct BoardCacheKey {
 }
 
 impl BoardCacheKey {
-    /// For the bearer of a token.
     pub fn for_principal(bearer: &Principal, queue: Option<String>) -> Self {
         Self {
             scope: bearer.scope.clone(),

@@ -25,7 +25,6 @@ use crate::view::acd::census::Census;
 use crate::view::operations::alarms::Finding;
 use crate::{NodeContext, limits};
 
-/// A node's live lists.
 #[derive(Default)]
 pub(crate) struct LiveCache {
     frame: tokio::sync::Mutex<Option<Arc<Frame>>>,

@@ -18,7 +18,6 @@ const CRITICAL_MS: u64 = 30 * DAY_MS;
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const SUBJECT: &str = "cluster CA";
 
-/// Runs until the node stops.
 pub async fn run(context: Arc<NodeContext>) {
     let keyring = context.cluster.keyring();
     let mut written = None;

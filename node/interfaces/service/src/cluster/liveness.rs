@@ -8,7 +8,6 @@ use strowger_cluster::beat;
 
 use crate::NodeContext;
 
-/// Time between two signs of life.
 const EVERY: Duration = Duration::from_secs(1);
 
 /// If the last sign is as old as this, signalling hangs: a busy machine is never so late, and phones begin to give up.
@@ -19,7 +18,6 @@ const OLD: Duration = Duration::from_secs(5);
 pub struct SignallingLiveness(parking_lot::Mutex<Option<Instant>>);
 
 impl SignallingLiveness {
-    /// Notes that signalling and calls went on at this time.
     pub fn record_heartbeat(&self, at: Instant) {
         *self.0.lock() = Some(at);
     }

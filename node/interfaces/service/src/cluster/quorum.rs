@@ -14,7 +14,6 @@ use crate::error::ApiError;
 use crate::view::cluster::NodeReachability;
 use crate::{NodeContext, limits};
 
-/// When this node last reached a majority.
 pub struct LastQuorum(parking_lot::Mutex<Instant>);
 
 impl Default for LastQuorum {

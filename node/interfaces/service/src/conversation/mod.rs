@@ -84,7 +84,6 @@ pub async fn upload(
     Ok(Box::pin(context.attachments.upload(&context.state, upload, commit)).await?)
 }
 
-/// The content of an attachment.
 pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, ApiError> {
     context
         .attachments
@@ -232,7 +231,6 @@ pub async fn wait_readable(context: &NodeContext, index: u64) {
     .await;
 }
 
-/// The error for input beyond a size limit.
 pub fn too_large(what: String) -> ApiError {
     ApiError::new(
         code::MESSAGE_LIMIT,

@@ -31,9 +31,7 @@ const HINTS_PER_MESSAGE: usize = 500;
 /// Who is typing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Side {
-    /// The visitor.
     Visitor,
-    /// The agent.
     Agent,
 }
 
@@ -44,10 +42,8 @@ enum Hint {
     Page(InteractionId, Page),
 }
 
-/// The page that a visitor is on.
 #[derive(Serialize, Deserialize)]
 pub struct Page {
-    /// Its URL.
     pub url: String,
     /// A repeat only informs nodes that know no page, so that two tabs do not alternate.
     pub is_repeat: bool,
@@ -73,7 +69,6 @@ impl Presence {
         *longest = ttl.max(*longest);
     }
 
-    /// Reports a visitor's page.
     pub fn report_page(&self, id: InteractionId, page: Page) {
         let mut unsent = self.unsent_pages.lock();
         if !page.is_repeat || !unsent.contains_key(&id) {
@@ -86,7 +81,6 @@ impl Presence {
         self.pages.lock().get(&id).cloned()
     }
 
-    /// True while a side of a chat is typing.
     pub fn is_typing(&self, id: InteractionId, side: Side) -> bool {
         matches!(self.typing.lock().get(&(id, side)), Some((true, _)))
     }

@@ -18,13 +18,11 @@ use crate::limits::PAGE_MAX;
 /// Conditions that a customer must all meet, and the page to return.
 #[derive(Debug, Default)]
 pub struct CustomerFilter {
-    /// Phone numbers.
     pub numbers: Vec<E164>,
     /// The customer's own e-mail address, in lower case.
     pub email: Option<String>,
     /// The prefix of a word in the name.
     pub name: Option<String>,
-    /// A segment.
     pub segment: Option<String>,
     /// The last customer of the previous page.
     pub after: Option<CustomerId>,

@@ -18,7 +18,6 @@ use crate::error::ApiError;
 use crate::security::principal::Principal;
 use crate::view::operations::alarms::{VIP, strip_help_text};
 
-/// The name and tier of a customer.
 struct Known {
     name: String,
     tier: Option<String>,
@@ -26,7 +25,6 @@ struct Known {
 
 /// The names that the bearer may see besides those of customers.
 enum Others {
-    /// All.
     All,
     /// Those that the site gives to its extensions.
     OfHouse(Arc<Site>),

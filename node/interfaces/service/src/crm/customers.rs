@@ -34,7 +34,6 @@ pub fn page_limit(limit: Option<usize>) -> usize {
     limit.unwrap_or(limits::PAGE_DEFAULT).min(limits::PAGE_MAX)
 }
 
-/// The tenant of the customers, and its site.
 pub fn tenant_and_site(context: &NodeContext) -> Result<(TenantId, Arc<Site>), ApiError> {
     context.site().map(|site| (site.tenant.clone(), site))
 }
@@ -96,26 +95,20 @@ pub fn non_blank(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
-/// The refusal of a body that makes no sense.
 pub fn invalid_body(what: String) -> ApiError {
     ApiError::bad_request(what, "see /v1/openapi.json")
 }
 
 /// A customer's profile as received, before it is normalised.
 pub struct CustomerInput {
-    /// The name.
     pub name: String,
     /// How the customer is served; by rule if none is written.
     pub tier: Option<String>,
-    /// Words by which a company groups its customers.
     pub tags: Vec<String>,
-    /// Values by the names of their fields.
     pub fields: BTreeMap<String, String>,
     /// Telephone numbers, as written.
     pub numbers: Vec<String>,
-    /// The agent who looks after the customer.
     pub owner: Option<String>,
-    /// The client company to which the customer belongs.
     pub client: Option<String>,
 }
 

@@ -93,7 +93,6 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
     })
 }
 
-/// The site's conventions for dates and numbers.
 pub fn locale(site: &Site) -> Locale {
     Locale {
         country: site.numbering.country.clone(),

@@ -75,7 +75,6 @@ pub fn by_name(
     found
 }
 
-/// A text in Unicode normalisation form C.
 pub fn to_nfc(text: &str) -> String {
     text.nfc().collect()
 }

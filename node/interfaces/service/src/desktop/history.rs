@@ -20,9 +20,7 @@ const BATCH: usize = 500;
 
 /// The agent whose history is read.
 pub struct Viewer<'a> {
-    /// The site configuration.
     pub site: &'a Site,
-    /// The agent.
     pub agent: &'a AgentId,
     /// The scope of the agent's login.
     pub scope: &'a AccessScope,

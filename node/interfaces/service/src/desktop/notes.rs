@@ -20,10 +20,8 @@ use crate::limits;
 use crate::reader::Reader;
 use crate::security::principal::{Principal, spawn_with_principal};
 
-/// Something that is typed about a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DraftKind {
-    /// The note.
     Note,
     /// The case, or the next call.
     Draft,
@@ -33,7 +31,6 @@ pub enum DraftKind {
 #[derive(Default)]
 pub struct DraftDebouncer(Mutex<BTreeMap<(CallId, DraftKind, String), Arc<Slot>>>);
 
-/// A text that is typed.
 #[derive(Default)]
 struct Slot {
     /// The number of the text that came last.

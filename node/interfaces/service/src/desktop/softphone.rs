@@ -23,13 +23,10 @@ use crate::security::access_scope::AccessScope;
 /// The ports for SIP over WebSocket on every service address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WebPorts {
-    /// Without TLS; for service addresses on loopback.
     pub ws: u16,
-    /// With TLS.
     pub wss: u16,
 }
 
-/// These ports of this node.
 #[derive(Debug, Default)]
 pub struct SoftphonePorts(OnceLock<WebPorts>);
 

@@ -14,7 +14,6 @@ use strowger_platform::secrets::SealKey;
 pub struct RequestKey([u8; 32]);
 
 impl RequestKey {
-    /// The key that the bearer of `token` has sent.
     pub fn new(token: &str, key: &str) -> Self {
         Self(blake3::derive_key(
             "strowger idempotency key",

@@ -57,17 +57,13 @@ pub async fn lookup(
 
 /// A buffered request with its key.
 pub struct KeyedWrite<'a> {
-    /// This node.
     pub context: &'a NodeContext,
     /// The token or session.
     pub author: Author,
-    /// The key.
     pub key: RequestKey,
     /// A successful response may contain customer data.
     pub is_personal: bool,
-    /// The request's head.
     pub head: Parts,
-    /// Its body.
     pub body: Bytes,
     /// Its handler, or why the principal may no longer call it.
     pub handler: Result<Next, OperatorError>,

@@ -31,7 +31,6 @@ pub struct ReferencedAudio {
 }
 
 impl ReferencedAudio {
-    /// Takes in some of the rows.
     pub fn visit_rows(&mut self, some: &CopiedRows) {
         for table in [Table::Message, Table::Recording] {
             some.values(table)
@@ -39,7 +38,6 @@ impl ReferencedAudio {
         }
     }
 
-    /// Takes in one row.
     pub fn visit_row(&mut self, table: Table, value: &[u8]) {
         if table == Table::Message {
             let ended = decode_row::<VoicemailRow>(value).filter(|row| row.ended_at.is_some());
@@ -58,7 +56,6 @@ pub fn attachment_header(file: &AttachmentFile) -> Vec<u8> {
     [file.id.0.to_be_bytes(), file.bytes.to_be_bytes()].concat()
 }
 
-/// The kind of a frame's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum BackupFrameKind {
@@ -104,7 +101,6 @@ pub struct BackupHeader {
     pub taken_at: String,
 }
 
-/// Sent after everything else.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BackupTrailer {
     pub rows: u64,

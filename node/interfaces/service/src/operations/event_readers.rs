@@ -14,7 +14,6 @@ use strowger_platform::limits::EVENTS_PER_READ;
 pub struct EventSubscribers(pub Mutex<BTreeMap<String, usize>>);
 
 impl EventSubscribers {
-    /// How many there are.
     pub fn count(&self) -> u64 {
         let all: usize = self.0.lock().values().sum();
         u64::try_from(all).unwrap_or(u64::MAX)

@@ -32,9 +32,7 @@ type Entries<'a> = Box<dyn Iterator<Item = JobEntry> + 'a>;
 
 /// An undelivered job.
 pub struct JobEntry {
-    /// Its queue.
     pub queue: QueueId,
-    /// Its status.
     pub status: JobStatus,
     /// What it is about.
     pub entity: String,
@@ -58,7 +56,6 @@ impl JobEntry {
         format!("{}/{}", self.queue, self.status.job.item)
     }
 
-    /// Its id as a dead letter.
     pub fn dead_letter_id(&self) -> Option<String> {
         self.dead_letter.map(|id| format!("dl_{id:x}"))
     }

@@ -45,7 +45,6 @@ type Cause = (String, String);
 #[derive(Default)]
 pub struct OpenAlarms(parking_lot::Mutex<BTreeMap<Cause, OpenAlarm>>);
 
-/// A cause that exists now.
 #[derive(Clone, Debug)]
 struct OpenAlarm {
     since: TimeMs,

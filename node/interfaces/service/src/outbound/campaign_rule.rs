@@ -19,7 +19,6 @@ use strowger_state::outbound::is_recently_listed;
 /// Customers read at once.
 const PAGE: usize = 250;
 
-/// A look at customers for a campaign.
 pub struct CampaignScan<'s> {
     site: &'s Site,
     name: &'s CampaignName,
@@ -32,7 +31,6 @@ pub struct CampaignScan<'s> {
 
 /// A customer about whom the rule is.
 pub struct Candidate {
-    /// The customer.
     pub customer: Customer,
     /// Why the rule holds.
     pub reasons: Vec<ExplanationLine>,
@@ -58,7 +56,6 @@ pub struct ScanLimits {
 /// A part of all customers.
 #[derive(Default)]
 pub struct CandidateBatch {
-    /// How many were looked at.
     pub looked_at: u64,
     /// Those about whom the rule is.
     pub about: u64,
@@ -68,7 +65,6 @@ pub struct CandidateBatch {
     pub found: Vec<Candidate>,
     /// The last one who was looked at; `None` if there was none.
     pub after: Option<CustomerId>,
-    /// No customers follow.
     pub is_last: bool,
 }
 

@@ -32,7 +32,6 @@ use crate::security::access_scope::ScopedResource;
 
 /// A valid row.
 pub struct ParsedLead {
-    /// The lead.
     pub new: NewLead,
     /// What was left out of it.
     pub warning: Option<String>,

@@ -28,12 +28,10 @@ use crate::view::acd::board::{self, BoardViewer};
 use crate::{NodeContext, view};
 
 impl Reader {
-    /// An agent's row.
     pub fn agent_row(&self, id: &str) -> Option<AgentRow> {
         self.get(&(self.tenant(), id.into()))
     }
 
-    /// The row of the principal's own agent.
     pub fn own_agent(&self) -> Option<AgentRow> {
         self.agent_row(self.agent()?.as_str())
     }
@@ -71,7 +69,6 @@ impl Reader {
         self.context.boards.agents.get(asked, index, making).await
     }
 
-    /// One agent.
     pub async fn agent_view(&self, id: &str) -> JsonResult<api::Agent> {
         let Json(mut agent) = find_by_name(self.agents(), "agent", id, |agent| &agent.id)?;
         customer_names::name_agents(&self.context, std::slice::from_mut(&mut agent)).await?;

@@ -14,7 +14,6 @@ use super::rules::mask_addresses;
 use crate::error::ApiError;
 
 impl Reader {
-    /// Masks a list of e-mail addresses.
     pub fn masked_addresses(&self, addresses: Vec<String>) -> Vec<String> {
         match self.mask.shows_numbers() {
             true => addresses,

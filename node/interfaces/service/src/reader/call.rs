@@ -78,7 +78,6 @@ impl Reader {
         Ok(list)
     }
 
-    /// One live call.
     pub async fn call(&self, id: CallId) -> Result<Option<api::Call>, ApiError> {
         let (now, sounds) = (self.now(), self.context.gauges.live_quality());
         let mut call = {

@@ -27,7 +27,6 @@ use crate::{conversation, view};
 /// The longest long poll or search, below the request timeout.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Rows read at once.
 const PAGE: usize = 256;
 
 /// Owned conversations in an inbox, which is resent whole after every change.
@@ -157,7 +156,6 @@ impl Reader {
             .collect())
     }
 
-    /// Renders a message, with addresses and names masked.
     pub fn render_message(&self, mut message: Message) -> api::ConversationMessage {
         DiskRow::mask(&mut message, &self.mask);
         let mut one = view::conversation::message(&message);
@@ -187,7 +185,6 @@ impl Reader {
         pages.flatten().filter_map(|id| self.row(id))
     }
 
-    /// Stores an attachment.
     pub async fn upload(
         &self,
         id: Option<InteractionId>,
@@ -198,7 +195,6 @@ impl Reader {
         conversation::upload(&self.context, id, name, media_type, bytes).await
     }
 
-    /// An attachment's content.
     pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, ApiError> {
         if row.file.name == Attachment::ORIGINAL && !self.sees_originals() {
             return Err(

@@ -119,7 +119,6 @@ impl Reader {
         found.await?.ok_or_else(outcome_unknown)
     }
 
-    /// The cases in scope.
     pub fn case_scope(&self) -> &CaseScope {
         self.cases
             .get_or_init(|| self.scope.case_scope(&self.state()))
@@ -157,7 +156,6 @@ impl Reader {
         Ok(view::crm::case_counts(self.rows(), &site, by, counts))
     }
 
-    /// Renders a case.
     pub async fn case(&self, case: Case) -> Result<api::Case, ApiError> {
         let site = self.site()?;
         let possible = view::crm::earliest_call_time(&self.state(), &site, &case);

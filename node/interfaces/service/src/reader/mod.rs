@@ -149,7 +149,6 @@ impl Reader {
         audit_request(&self.context).await
     }
 
-    /// The TTS engine.
     pub fn tts(&self) -> Arc<TtsEngine> {
         self.context.gauges.tts()
     }

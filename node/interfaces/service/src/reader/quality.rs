@@ -87,7 +87,6 @@ impl Reader {
         scores(self.rows(), from, to).filter_map(|row| self.admit(row))
     }
 
-    /// Renders a training call.
     pub fn training_call(&self, row: TrainingRow) -> api::TrainingCall {
         view::quality::training_call(self.rows(), row)
     }

@@ -41,12 +41,10 @@ impl Reader {
         wait_applied(&self.context, check).await;
     }
 
-    /// A row on disk, by its key.
     pub fn row_by_key<R: DiskRow>(&self, key: &[u8]) -> Option<R> {
         self.admit_at(key, R::TABLE.read(self.rows(), key)?)
     }
 
-    /// A row on disk, by its id.
     pub fn row<R: IdentifiedRow>(&self, id: R::Id) -> Option<R> {
         self.admit(R::load(self, id)?)
     }

@@ -42,12 +42,10 @@ use super::security::can_manage;
 use crate::security::access_scope::ScopedResource;
 use crate::security::principal::Principal;
 
-/// A row in memory.
 pub trait MemoryRow: StateRow + Clone {
     fn is_visible(&self, bearer: &Principal, state: &State) -> bool;
 }
 
-/// A row on disk.
 pub trait DiskRow: Serialize + DeserializeOwned + 'static {
     const TABLE: &'static Declaration<Self>;
     const RULE: VisibilityRule<Self>;

@@ -45,19 +45,12 @@ const CONTACTS_UNSEARCHED: &str = "the search index is not ready, so notes that 
 pub struct SearchRequest {
     /// All of them must occur.
     pub terms: Vec<SearchTerm>,
-    /// The kinds of results.
     pub kinds: Vec<SearchKind>,
-    /// Filter by queue.
     pub queue: Option<String>,
-    /// Filter by agent.
     pub agent: Option<String>,
-    /// Filter by customer.
     pub customer: Option<CustomerId>,
-    /// Filter by time.
     pub period: Range<TimeMs>,
-    /// Where to continue.
     pub cursor: SearchCursor,
-    /// The most results.
     pub limit: usize,
 }
 
@@ -69,7 +62,6 @@ impl SearchCursor {
     /// The first page.
     pub const START: Self = Self([u128::MAX; SOURCES]);
 
-    /// `None` if the text is no cursor.
     pub fn parse(text: &str) -> Option<Self> {
         let positions = text.split('-').map(|part| match part {
             "x" => Some(u128::MAX),
@@ -93,7 +85,6 @@ impl fmt::Display for SearchCursor {
     }
 }
 
-/// A row that was examined.
 struct Examined {
     at: TimeMs,
     position: u128,
@@ -103,7 +94,6 @@ struct Examined {
 type Source<'a> = Box<dyn Iterator<Item = Examined> + 'a>;
 
 impl Reader {
-    /// This node's search index.
     pub(super) fn index(&self) -> SearchIndex<'_> {
         SearchIndex::new(&self.context.analytics)
     }

@@ -161,7 +161,6 @@ impl Reader {
         self.count_change()
     }
 
-    /// Commits a change to a user.
     pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), ApiError> {
         let author = match self.author {
             Author::Token(id) => Some(id),

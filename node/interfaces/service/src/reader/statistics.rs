@@ -45,7 +45,6 @@ impl Reader {
         Ok(Json(list))
     }
 
-    /// Statistics by interval.
     pub async fn intervals(&self, wanted: IntervalSelection) -> JsonResult<Vec<api::CallStats>> {
         let of = wanted.of;
         let now = self.now();
@@ -109,7 +108,6 @@ impl Reader {
         Ok((log, snapshot.until))
     }
 
-    /// Parses a client's billing month.
     pub fn billing_month(&self, client: &ClientName, text: &str) -> Result<BillingMonth, ApiError> {
         let (now, next) = (self.now(), "use a month such as 2026-11, or now");
         let month = BillingMonth::parse(&self.state(), client, text, now);

@@ -24,13 +24,9 @@ use crate::{tenant, view};
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct WritableCall {
-    /// Its id.
     pub call: CallId,
-    /// Its start.
     pub started_at: TimeMs,
-    /// The linked customer.
     pub customer: Option<CustomerId>,
-    /// The client that it is handled for.
     pub client: Option<ClientName>,
     /// The campaign task that it was placed for.
     pub task: Option<CallTask>,
@@ -114,7 +110,6 @@ impl Reader {
         })
     }
 
-    /// The call's customer.
     pub fn customer_of(&self, talk: &WritableCall) -> Option<Customer> {
         self.any_customer(talk.customer.as_ref()?.as_str())
     }

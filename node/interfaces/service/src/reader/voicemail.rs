@@ -17,7 +17,6 @@ use crate::tenant;
 use crate::view::recording::has_lost_audio;
 
 impl Reader {
-    /// The mailboxes.
     pub fn mailboxes(&self) -> Vec<api::Mailbox> {
         let (_, lost) = self.context.gauges.lost_audio();
         let state = self.state();
@@ -61,7 +60,6 @@ impl Reader {
         shown.collect()
     }
 
-    /// A mailbox's messages.
     pub fn mailbox(&self, name: String) -> JsonResult<Vec<api::VoicemailMessage>> {
         let (_, lost) = self.context.gauges.lost_audio();
         let state = self.state();

@@ -8,10 +8,8 @@ use strowger_platform::secrets::{Vault, secret_hash, verify_secret};
 use crate::NodeContext;
 use crate::limits;
 
-/// A link to a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlaybackLink {
-    /// The recording.
     pub recording: RecordingId,
     /// From then on it does not work any more.
     pub ends_at: TimeMs,
@@ -49,7 +47,6 @@ impl PlaybackLink {
         }
     }
 
-    /// Its path.
     pub fn path(&self, vault: &Vault) -> String {
         let author = author_key(self.author);
         let words = format!("{}.{}.{author}", self.recording, self.ends_at.0);

@@ -50,9 +50,7 @@ pub struct Principal {
     pub author: Author,
     /// Its name in events and in the audit trail.
     pub name: String,
-    /// Its role.
     pub role: Role,
-    /// The things it sees.
     pub scope: AccessScope,
     /// The things that it is not to see of people outside.
     pub mask: Mask,
@@ -61,9 +59,7 @@ pub struct Principal {
 /// The operation that a request asks for, as the audit trail notes it.
 #[derive(Clone, Debug, Default)]
 pub struct AuditedAction {
-    /// Name of the operation.
     pub what: String,
-    /// The thing concerned.
     pub on: String,
     /// The author's reason.
     pub reason: Option<String>,
@@ -99,7 +95,6 @@ impl Principal {
         present.map_err(|_| unauthorized("missing access token"))
     }
 
-    /// The agent of an agent's login.
     pub fn agent(&self) -> Option<AgentId> {
         let AccessScope::Agent(agent, _) = &self.scope else {
             return None;
@@ -112,7 +107,6 @@ impl Principal {
         matches!(self.role, Role::Reader | Role::User) || self.mask.hides_names()
     }
 
-    /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
         if self.scope.teams().is_some() {
             return TEAM_LEAD;
@@ -190,7 +184,6 @@ pub fn set_audit_failure(code: &str) {
         PRESENT.try_with(|present| present.deed.borrow_mut().what.extend([AUDIT_FAILURE, code]));
 }
 
-/// The refusal of a request without a valid token.
 pub fn unauthorized(what: &str) -> ApiError {
     let next = "log in (`strowger login`), or specify a token file with --token-file or STROWGER_TOKEN_FILE";
     ApiError::new(code::UNAUTHORIZED, what, next)
@@ -210,7 +203,6 @@ impl ForbiddenCounts {
         *counts.entry(name.to_owned()).or_default() += 1;
     }
 
-    /// The counts by name.
     pub fn list(&self) -> BTreeMap<String, u64> {
         self.0.lock().clone()
     }

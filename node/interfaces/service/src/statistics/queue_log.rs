@@ -44,7 +44,6 @@ pub fn unique_id(started_at: TimeMs, leg: LegId) -> String {
     format!("{}.{}", started_at.0 / 1_000, leg.0)
 }
 
-/// What to export.
 pub struct Export {
     /// The times of the lines.
     pub period: Range<TimeMs>,
@@ -56,7 +55,6 @@ pub struct Export {
     pub has_whole_calls: bool,
     /// The reader.
     pub bearer: Principal,
-    /// The current site.
     pub site: Arc<Site>,
     /// The agents in the reader's scope.
     pub agents: BTreeSet<AgentId>,

@@ -41,7 +41,6 @@ pub enum QueryKind {
     AdHoc,
     /// The same, even during a backfill.
     AdHocIncomplete,
-    /// A saved report.
     Saved,
 }
 

@@ -7,7 +7,6 @@ use strowger_model::ids::{AgentId, QueueName};
 use strowger_model::statistics::tally::{Fact, Subject};
 use strowger_model::time::TimeMs;
 
-/// One wait in a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QueueWait<'r> {
     pub queue: &'r QueueName,

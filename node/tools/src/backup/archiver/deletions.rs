@@ -24,9 +24,7 @@ use super::REMEDY;
 const LOCKED_ALARM: &str = "deletions locked";
 /// Between the attempts to delete a locked object.
 const LOCKED_BACKOFF: Backoff = Backoff::from_secs(2, 6 * 3_600);
-/// Tombstones read at once.
 const PAGE: usize = 256;
-/// The pause between two pages.
 const PAGE_INTERVAL: Duration = Duration::from_secs(1);
 const CONCURRENCY: usize = 4;
 

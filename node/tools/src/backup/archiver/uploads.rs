@@ -36,7 +36,6 @@ use crate::backup::limits;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Covers encoding, and the store's own limits for writing and reading back.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
-/// Rows read at once.
 const PAGE: usize = 256;
 /// Due recordings tracked at once.
 const PENDING_MAX: usize = 4_096;
@@ -63,7 +62,6 @@ struct Backlog {
     unfinished: BTreeMap<RecordingId, (String, u32)>,
 }
 
-/// What this node has to do next for a recording.
 enum Step {
     Upload(Box<RecordingRow>),
     /// Verify the object, and delete the local copy.

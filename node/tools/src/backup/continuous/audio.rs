@@ -20,9 +20,7 @@ use super::monitor::{NEXT, lag_max};
 use super::repository::{Repository, fields};
 use crate::backup::limits;
 
-/// The key of this file's alarm.
 pub(super) const ALARM: &str = "audio";
-/// Rows read at once.
 const PAGE: usize = 256;
 
 /// The archived audio of a recording. A longer copy, as from a node that was down, supersedes it.

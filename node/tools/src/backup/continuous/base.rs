@@ -22,7 +22,6 @@ use super::monitor::NEXT;
 use super::repository::Repository;
 use crate::backup::limits;
 
-/// The keys of this file's alarms.
 pub(super) const ALARMS: [&str; 4] = ["audit", "base backup", "attachments", "cleanup"];
 
 /// A base backup is due daily, after a gap, and when the last one's log might not replay to the same hashes.

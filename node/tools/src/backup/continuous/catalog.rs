@@ -64,7 +64,6 @@ pub(crate) struct Catalog {
     other_timelines: Vec<u64>,
 }
 
-/// The fault for an error of the archive.
 pub(super) fn unreadable(why: io::Error) -> OperatorError {
     if is_damage(&why) {
         damaged(why.to_string())

@@ -7,7 +7,6 @@ use strowger_cluster::copy::CopyPosition;
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::time::TimeMs;
 
-/// The version of the archive format.
 pub(super) const FORMAT: u32 = 1;
 
 /// A state that a replay must reproduce.

@@ -23,7 +23,6 @@ use crate::recording::limits;
 
 /// The key of a recording, as a node finds it when sound is to be sealed.
 pub enum KeyState {
-    /// It is there.
     Known(AudioKey),
     /// The recording has none yet, or its row cannot be read at the moment.
     Awaited,
@@ -34,14 +33,12 @@ pub enum KeyState {
 /// The rows of recordings, and the vault that opens their keys. Cheap to clone.
 #[derive(Clone)]
 pub struct Catalog {
-    /// The nodes, and the rows.
     pub cluster: Cluster,
     vault: Arc<Vault>,
     commands: CommandClient,
     archive: Option<Arc<Archive>>,
 }
 
-/// True while a recording has its row.
 pub fn row_exists(rows: &dyn RowsRead, id: RecordingId) -> bool {
     rows.get(Table::Recording, &id.0.to_be_bytes()).is_some()
 }
@@ -59,7 +56,6 @@ pub fn snapshot_generation(cluster: &Cluster) -> Option<u64> {
 }
 
 impl Catalog {
-    /// The recordings of a cluster.
     pub fn new(cluster: &Cluster, vault: &Arc<Vault>) -> Self {
         Self {
             cluster: cluster.clone(),
@@ -69,7 +65,6 @@ impl Catalog {
         }
     }
 
-    /// The same, with access to archived recordings.
     #[must_use]
     pub fn with_archive(self, archive: Option<Arc<Archive>>) -> Self {
         Self { archive, ..self }
@@ -105,7 +100,6 @@ impl Catalog {
         }
     }
 
-    /// The row of a recording; `None` if that was deleted.
     pub fn row(&self, id: RecordingId) -> Option<RecordingRow> {
         read_row(&*self.cluster.rows(), id)
     }

@@ -8,15 +8,12 @@ use strowger_media::PASSAGE_BYTES;
 use strowger_model::ids::RecordingId;
 use strowger_platform::secrets::AudioKey;
 
-/// The first bytes of a passage.
 const MAGIC: [u8; 4] = *b"SWR1";
-/// Bytes of a checksum.
 const SUM: usize = 16;
 /// Bytes of magic, epoch, position and samples.
 const PLACE: usize = 4 + 4 + 8 + 4;
 /// Bytes before the sound: the place, its checksum, and that of place and sound together.
 pub const HEAD: usize = PLACE + 2 * SUM;
-/// The byte of a silent sample.
 pub const SILENCE: u8 = 0xd5;
 /// Bytes that a passage takes up at most.
 pub const BYTES: usize = HEAD + PASSAGE_BYTES + AudioKey::MORE;

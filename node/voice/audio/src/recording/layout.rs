@@ -21,7 +21,6 @@ use super::catalog::{self, Catalog};
 use crate::recording::chunk::{self, ChunkHeader, ChunkIndex};
 use crate::recording::limits;
 
-/// Samples of a second.
 pub const RATE: u64 = 8_000;
 /// A shorter gap is none: packets come late, and clocks differ by so much.
 const TOLERATED: u64 = RATE / 5;
@@ -44,14 +43,12 @@ named_enum! {
     }
 }
 
-/// A place where sound is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
     /// Samples of the whole before it.
     pub begins: u64,
     /// Samples that are missing; the silence may be shorter.
     pub samples: u64,
-    /// Why.
     pub why: GapReason,
 }
 
@@ -84,7 +81,6 @@ pub struct Layout {
     pub parts: Vec<LayoutChunk>,
     /// The gaps, in order.
     pub gaps: Vec<Gap>,
-    /// Samples of the whole.
     pub samples: u64,
     /// The source of the parts of an archived recording.
     pub archived: Option<Arc<OpusReader>>,
@@ -354,7 +350,6 @@ impl Layout {
     }
 }
 
-/// A passage, as the nodes have given it.
 #[derive(Debug, Default)]
 pub struct FetchedChunk {
     /// The passage, sealed; `None` if no node that answers has it undamaged.

@@ -45,10 +45,8 @@ enum Care {
     Absent,
 }
 
-/// A node's work for one recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Duty {
-    /// There is nothing to do.
     Rest,
     /// The sound is to be compared with that of the other nodes, and what lacks here is to be copied.
     Compare(Care),
@@ -108,7 +106,6 @@ async fn paced<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
     join(join_all(fetches), tokio::time::sleep(pause)).await.0
 }
 
-/// The outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Compared {
     /// This node has all sound safely on its disk: so many samples.
@@ -127,7 +124,6 @@ struct Seen {
     absent: Vec<RecordingId>,
     /// Recordings whose audio may never have reached a disk.
     unstored: Vec<RecordingRow>,
-    /// Copies that are missing.
     missing: Vec<AudioReplica>,
     /// Where the next step of the walk begins; `None` at the end.
     after: Option<Vec<u8>>,
@@ -169,7 +165,6 @@ pub fn start(
 }
 
 impl Copier {
-    /// Looks at recordings while there is a reason to.
     async fn keep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         let mut told = Instant::now();
         let mut agenda = ReplicationSchedule::new(told);

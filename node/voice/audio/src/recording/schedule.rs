@@ -27,7 +27,6 @@ pub type ReplicaTargets = BTreeMap<NodeId, bool>;
 /// The recordings of one look.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplicaScan {
-    /// These.
     At(Vec<RecordingId>),
     /// The next ones of a walk, after this key; from the first one on if there is none.
     After(Option<Vec<u8>>),
@@ -47,7 +46,6 @@ pub enum ReplicaStatus {
     },
 }
 
-/// When a recording is looked at.
 #[derive(Debug)]
 struct Turn {
     at: Instant,

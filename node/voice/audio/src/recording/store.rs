@@ -55,7 +55,6 @@ pub struct FileStore<I> {
     id: PhantomData<I>,
 }
 
-/// The recordings of a node.
 pub type Store = FileStore<RecordingId>;
 
 impl<I: FileId> FileStore<I> {
@@ -73,13 +72,11 @@ impl<I: FileId> FileStore<I> {
         self.folder.join(folder).join(id.to_string())
     }
 
-    /// The size of a file; `None` if there is none.
     pub fn file_size(&self, id: I) -> Option<u64> {
         let file = std::fs::metadata(self.path(id)).ok()?;
         Some(file.len())
     }
 
-    /// The folders that hold the files.
     pub fn dirs(&self) -> Vec<PathBuf> {
         let folders = std::fs::read_dir(&self.folder).into_iter().flatten();
         folders.flatten().map(|folder| folder.path()).collect()
@@ -190,7 +187,6 @@ impl Store {
             .collect()
     }
 
-    /// Deletes the sound of a recording on this node.
     pub fn remove(&self, id: RecordingId) {
         let path = self.path(id);
         let _one_at_a_time = self.writing.lock();

@@ -27,9 +27,7 @@ const MISSING_MAX: u64 = RATE / 2;
 /// What a recording contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Speech, or something that may be speech.
     Speech,
-    /// Only silence or noise.
     Silence,
     /// No speech, but part of the audio is missing, as after a failover.
     Incomplete,

@@ -19,14 +19,11 @@ const HEAD: u64 = 44;
 /// Bytes of a sample of both channels.
 const FRAME: u64 = 4;
 
-/// Where the bytes of a file go.
 pub type WavBodySender = mpsc::Sender<Result<Bytes, Infallible>>;
 
-/// A recording that can be read.
 pub struct Wav {
     catalog: Catalog,
     id: RecordingId,
-    /// Its order.
     pub layout: Layout,
 }
 

@@ -71,7 +71,6 @@ pub struct Recordings {
 }
 
 impl Recordings {
-    /// The recordings in the data folder that is watched.
     pub fn new(disk: Arc<DiskWatch>, is_witness: bool) -> Arc<Self> {
         let store = Store::new(disk.dir());
         Arc::new(Self {
@@ -123,7 +122,6 @@ impl Recordings {
         self.lost.lock().calls.contains(&id)
     }
 
-    /// Their files.
     pub fn store(&self) -> &Store {
         &self.store
     }
@@ -138,7 +136,6 @@ impl Recordings {
         self.quiet.lock().insert(id, Duration::ZERO).is_none()
     }
 
-    /// Notes that no more.
     pub fn untrack_silence(&self, id: RecordingId) {
         self.quiet.lock().remove(&id);
     }
@@ -148,7 +145,6 @@ impl Recordings {
         self.quiet.lock().get(&id).copied()
     }
 
-    /// Takes in the next passage of a recording.
     fn hear(&self, passage: &RecordingChunk) {
         let (id, _) = read_key(passage.key);
         if let Some(quiet) = self.quiet.lock().get_mut(&id) {
@@ -231,7 +227,6 @@ pub fn start(
 
 struct Keeper {
     recordings: Arc<Recordings>,
-    /// The other nodes.
     cluster: Cluster,
     /// The rows, with the keys.
     catalog: Catalog,

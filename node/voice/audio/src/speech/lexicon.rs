@@ -66,11 +66,9 @@ pub fn parse_words(text: &str) -> impl Iterator<Item = (&str, &str)> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {what}")]
 pub struct PromptSetError {
-    /// The name of the file.
     pub file: &'static str,
     /// The line, from 1.
     pub line: usize,
-    /// The reason why it is wrong.
     pub what: String,
 }
 
@@ -98,7 +96,6 @@ fn check_size(text: &str) -> Result<(), PromptSetError> {
     Ok(())
 }
 
-/// The words and rules of a folder.
 pub struct PromptSet<'t> {
     rules: NumberRules<'t>,
     words: BTreeMap<&'t str, &'t str>,
@@ -260,7 +257,6 @@ impl<'t> PromptSet<'t> {
         Ok(all)
     }
 
-    /// The text of a word.
     pub fn text(&self, name: &str) -> Option<&'t str> {
         self.words.get(name).copied()
     }

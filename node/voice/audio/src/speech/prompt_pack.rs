@@ -17,16 +17,13 @@ const MENU_HINTS: [PromptToken; 3] = ["mail-operator", "mail-keep-choice", "mail
 /// Something that is said with system prompts.
 #[derive(Clone, Copy, Debug)]
 pub enum Phrase<'a> {
-    /// A queue, conference or after-hours announcement.
     Announcement(&'a Announcement),
-    /// Voicemail prompts.
     Voicemail(&'a [VoicemailPrompt]),
     /// Part of the result of a feature code.
     Report(&'a ReportPhrase),
 }
 
 impl Phrase<'_> {
-    /// The names of its recordings.
     pub fn prompt_names<'t>(self, language: impl Numerals<'t>) -> Vec<&'t str> {
         match self {
             Self::Announcement(announcement) => {

@@ -18,15 +18,12 @@ const CLIPS_BYTES_MAX: usize = 512 << 20;
 /// Bytes for each sample: as PCM, and in each of the two forms of G.711.
 const SAMPLE_BYTES: usize = 4;
 
-/// Decoded sounds by blob.
 pub struct AudioCache {
     blobs: Arc<dyn BlobSource>,
     clips: RwLock<Clips>,
-    /// Bytes that they may have in memory.
     bytes_max: usize,
 }
 
-/// Sounds in memory.
 #[derive(Default)]
 struct Clips {
     held: HashMap<BlobId, Held>,
@@ -75,12 +72,10 @@ impl Clips {
 }
 
 impl AudioCache {
-    /// Sounds read from `blobs`.
     pub fn new(blobs: Arc<dyn BlobSource>) -> Self {
         Self::with_capacity(blobs, CLIPS_BYTES_MAX)
     }
 
-    /// The same with room for so many bytes in memory.
     pub fn with_capacity(blobs: Arc<dyn BlobSource>, bytes_max: usize) -> Self {
         Self {
             blobs,

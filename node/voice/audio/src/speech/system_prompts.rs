@@ -99,7 +99,6 @@ pub(crate) fn optional(name: &str) -> Option<PromptToken> {
         .find(|word| *word == name)
 }
 
-/// The recordings of a language.
 fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
     match language {
         Language::En | Language::Pack(_) => EN,
@@ -107,7 +106,6 @@ fn recorded(language: Language) -> &'static [(PromptToken, &'static [u8])] {
     }
 }
 
-/// The words of a recording, in writing.
 fn written(language: Language, word: PromptToken) -> Option<&'static str> {
     let folder = lexicon::built_in_files(language.as_str())?;
     let mut words = lexicon::parse_words(folder.words);
@@ -149,7 +147,6 @@ pub fn render_text(text: &TextSpec, values: &BTreeMap<String, String>, timezone:
     written_text(text, values, (timezone, None))
 }
 
-/// The same for a text of this site, whose values may be said in words of its own.
 pub fn render_site_text(site: &Site, text: &TextSpec, values: &BTreeMap<String, String>) -> String {
     let language = text.own_words.as_ref();
     let own = language.and_then(|language| site.own_words.get(language));
@@ -206,7 +203,6 @@ impl SystemPrompts {
         Self { recordings }
     }
 
-    /// The sound of a word; `None` if it has no recording.
     fn clip(&self, language: Language, word: PromptToken) -> Option<&Clip> {
         let recording = self.recordings.get(&(language, word))?;
         let decode = || {

@@ -6,7 +6,6 @@ use super::metadata::PLANS;
 
 /// A numbering plan. Prefixes and lengths are those of the national significant number.
 pub struct Plan {
-    /// The country code.
     pub code: u16,
     /// Dialled before national numbers; may be empty.
     pub trunk_prefix: &'static str,

@@ -3,7 +3,6 @@
 use super::{EXTENSION_DIGITS_MAX, Invalid};
 use crate::numbering::to_half_width;
 
-/// Words that introduce an extension.
 const EXTENSION_MARKERS: &[&str] = &[
     "#",
     "x",

@@ -5,7 +5,6 @@ use std::path::Path;
 use super::ClipError;
 use super::raw::RawEncoding;
 
-/// A supported container.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Container {
     Wav,

@@ -2,19 +2,14 @@
 
 use crate::limits;
 
-/// Why a file cannot be played.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClipError {
-    /// The file has no bytes.
     #[error("the file is empty")]
     Empty,
     /// Larger than [`limits::AUDIO_FILE_BYTES_MAX`].
     #[error("the file is {bytes} bytes; the maximum is {max}", max = limits::AUDIO_FILE_BYTES_MAX)]
-    TooLarge {
-        /// Size of the file.
-        bytes: usize,
-    },
+    TooLarge { bytes: usize },
     /// Neither the signature nor the file extension identifies a format.
     #[error("unrecognised audio format: expected WAV, AIFF, FLAC, MP3, M4A or Ogg")]
     Unknown,
@@ -26,23 +21,17 @@ pub enum ClipError {
     Damaged {
         /// Playback position of the fault, in seconds with three decimals.
         seconds: String,
-        /// The fault.
         why: String,
     },
     /// An unsupported value in an Opus header.
     #[error("unsupported Opus stream: {field} is {value} at byte {offset}")]
     Unsupported {
-        /// Name of the field.
         field: &'static str,
-        /// Value found.
         value: u32,
         /// Position of the field in the file.
         offset: usize,
     },
     /// Longer than [`limits::CLIP_SECONDS_MAX`].
     #[error("the audio is {seconds} s long; the maximum is {max} s", max = limits::CLIP_SECONDS_MAX)]
-    TooLong {
-        /// Duration of the audio.
-        seconds: u64,
-    },
+    TooLong { seconds: u64 },
 }

@@ -66,7 +66,6 @@ pub(crate) fn damaged_error(samples: usize, rate: u32, why: &str) -> ClipError {
     }
 }
 
-/// Refuses sound that is too long.
 pub(crate) fn check_length(samples: usize, rate: u32) -> Result<(), ClipError> {
     let seconds = u64::try_from(samples).unwrap_or(u64::MAX) / u64::from(rate.max(1));
     if seconds > u64::from(limits::CLIP_SECONDS_MAX) {

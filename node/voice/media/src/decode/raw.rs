@@ -9,7 +9,6 @@ use crate::resample::Resampler;
 /// Input resampled at a time. Even, so that no sample is split.
 const CHUNK_BYTES: usize = 8_192;
 
-/// The encoding of headerless audio.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum RawEncoding {
     G711(Law),

@@ -20,7 +20,6 @@ const SEGMENT: u32 = 0xffff;
 /// A digit and how long it was held, in milliseconds.
 pub(crate) type ReceivedDigit = (Digit, u32);
 
-/// Where a packet belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EventPosition {
     /// It begins a press.
@@ -33,7 +32,6 @@ pub(crate) enum EventPosition {
     Stray,
 }
 
-/// Receives the digits of one leg.
 #[derive(Debug, Default)]
 pub(crate) struct DigitReceiver {
     /// The latest press, as far as its packets describe it.
@@ -60,7 +58,6 @@ struct Report {
 }
 
 impl DigitReceiver {
-    /// Events have this clock rate from now on.
     pub(crate) fn set_clock_rate(&mut self, clock_rate: u32) {
         self.units = clock::rate_ratio(clock_rate);
     }

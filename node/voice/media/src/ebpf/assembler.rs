@@ -101,7 +101,6 @@ pub(super) enum Atomic {
 /// In the code of arithmetic and jumps: the operand is a register.
 const BY_REGISTER: u8 = 0x08;
 
-/// A program that is being written.
 #[derive(Default)]
 pub(super) struct Assembler {
     instructions: Vec<Instruction>,
@@ -126,7 +125,6 @@ impl Assembler {
         self.push(0x63 | width as u8, (base, from), offset, 0);
     }
 
-    /// Loads a number that stands in the byte order of the network.
     pub(super) fn load_be(&mut self, to: Register, place: MemoryOperand) {
         self.load(to, place);
         self.swap(to, place.2);
@@ -147,7 +145,6 @@ impl Assembler {
         self.push(0xdb, (base, with), offset, how as i32);
     }
 
-    /// Loads the address of a map.
     pub(super) fn load_map(&mut self, to: Register, map: BorrowedFd<'_>) {
         // The source 1 says that the number is a descriptor. The instruction takes two places.
         self.push(0x18, (to, Register::R1), 0, map.as_raw_fd());

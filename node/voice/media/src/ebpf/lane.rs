@@ -168,7 +168,6 @@ impl RelayEntry {
         Some(self.relay.instant(arrival))
     }
 
-    /// Has the route to the phone looked up again.
     pub(crate) fn refresh_route(&self) {
         if self.relay.requests.len() < limits::LANES as usize {
             self.relay.request(Request::Route(self.number, self.ends));

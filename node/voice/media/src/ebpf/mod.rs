@@ -41,7 +41,6 @@ use self::program::Maps;
 use self::system::{RelayIndexMap, RelayRecordMap};
 use crate::limits;
 
-/// The two addresses of a leg's audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RtpEndpoints {
     pub(crate) phone: SocketAddrV4,
@@ -69,7 +68,6 @@ enum Request {
     Stop,
 }
 
-/// The kernel relay of one engine.
 pub(crate) struct KernelRelay {
     records: RelayRecordMap,
     /// Numbers of the records that no lane has.

@@ -97,7 +97,6 @@ macro_rules! lane {
     };
 }
 
-/// The maps of the program.
 pub(super) struct Maps<'a> {
     /// The numbers of the records, by addresses and ports.
     pub(super) table: BorrowedFd<'a>,

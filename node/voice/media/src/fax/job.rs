@@ -19,7 +19,6 @@ pub(crate) enum Job {
     Receive(Settings),
 }
 
-/// Settings of one T.30 session.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Settings {
     /// Our TSI or CSI.
@@ -32,10 +31,8 @@ pub struct Settings {
     pub slow: bool,
 }
 
-/// The result of a T.30 session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// Pages transferred.
     pub pages: u32,
     /// Whether it ran over T.38.
     pub t38: bool,
@@ -47,13 +44,10 @@ pub struct Report {
     pub error: Option<String>,
 }
 
-/// Why a job could not run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum FaxError {
-    /// libspandsp cannot be loaded.
     #[error("the fax modem is unavailable: {0}")]
     NoLibrary(String),
-    /// Ghostscript is not installed.
     #[error("sending a PDF needs Ghostscript, which is not installed")]
     NoGhostscript,
     /// The document is invalid or exceeds a limit.
@@ -65,7 +59,6 @@ pub enum FaxError {
 }
 
 impl FaxError {
-    /// What the user can do about it.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NoLibrary(_) => "run `apt install libspandsp2` on every node",

@@ -12,5 +12,4 @@ pub const CONVERSION_CPU_S: u64 = 20;
 pub const MODEM_CPU_S: u64 = 600;
 /// Heap of the child, in bytes.
 pub const MEMORY_BYTES: u64 = 1 << 30;
-/// Bytes of any file that the child writes.
 pub const FILE_BYTES: u64 = 64 << 20;

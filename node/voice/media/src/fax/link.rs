@@ -5,7 +5,6 @@
 use std::io;
 use std::os::unix::net::UnixDatagram;
 
-/// The size of a buffer that holds any message.
 pub const MESSAGE_BYTES_MAX: usize = 4_096;
 
 /// The far end's T.38 parameters.
@@ -24,22 +23,17 @@ pub struct T38 {
 pub enum Message<'a> {
     /// This many samples of time have passed, at 8 kHz.
     Tick(u16),
-    /// A frame of audio.
     Audio {
-        /// RTP sequence number.
         sequence: u16,
-        /// RTP timestamp.
         timestamp: u32,
         /// Little-endian 16-bit samples.
         pcm: &'a [u8],
     },
-    /// A T.38 datagram.
     Udptl(&'a [u8]),
     /// The call now carries T.38, or else audio.
     Transport(Option<T38>),
     /// The received fax is stored, so its last page may be confirmed.
     Stored,
-    /// The call has ended.
     Hangup,
 }
 
@@ -114,7 +108,6 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The samples of an audio frame.
 pub fn samples(pcm: &[u8]) -> impl Iterator<Item = i16> {
     pcm.as_chunks()
         .0

@@ -23,7 +23,6 @@ pub struct Program(pub PathBuf);
 /// A document that is ready to be sent.
 #[derive(Debug)]
 pub struct Document {
-    /// Its number of pages.
     pub pages: u32,
     /// TIFF-F, for the modem.
     pub tiff: Vec<u8>,

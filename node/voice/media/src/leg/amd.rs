@@ -13,7 +13,6 @@ use crate::worker::LegEventSink;
 const JITTER_MAX: Duration = Duration::from_millis(120);
 const SAMPLE: Duration = Duration::from_micros(125);
 
-/// A running detection.
 pub(super) struct AmdSession {
     detector: AmdDetector,
     decoder: Decoder,

@@ -11,7 +11,6 @@ use crate::webrtc::{DemuxResult, WebRtcParams, WebRtcTransport};
 use crate::worker::LegEventSink;
 
 impl Leg {
-    /// Takes in what was agreed with a browser.
     pub(crate) fn connect_webrtc(&mut self, agreed: &WebRtcParams) {
         self.pin.enable_ice();
         let link = self.link.as_mut();

@@ -26,17 +26,14 @@ impl Default for SendCredit {
 }
 
 impl SendCredit {
-    /// True if another packet may be sent.
     pub(super) fn is_available(&self) -> bool {
         self.left > 0
     }
 
-    /// A packet was sent.
     pub(super) fn spend(&mut self) {
         self.left = self.left.saturating_sub(1);
     }
 
-    /// Time passes.
     pub(super) fn refill(&mut self, now: Instant) {
         let is_due = self.rises_at.is_none_or(|at| at <= now);
         if is_due {

@@ -54,7 +54,6 @@ impl Leg {
         Some(ReceivedPacket::Fax(bytes))
     }
 
-    /// Sends a datagram to a far end that has fax.
     pub(super) fn send_fax(
         &mut self,
         bytes: &[u8],

@@ -79,7 +79,6 @@ impl OffloadPacket {
 }
 
 impl Leg {
-    /// True while the kernel may relay this leg's packets.
     pub(crate) fn is_offloaded(&self) -> bool {
         self.in_kernel
             .as_ref()
@@ -167,7 +166,6 @@ impl Leg {
         }
     }
 
-    /// Has the route to the phone looked up again.
     pub(crate) fn refresh_route(&self) {
         if let Some(own) = &self.in_kernel {
             own.lane.refresh_route();

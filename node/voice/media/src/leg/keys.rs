@@ -76,7 +76,6 @@ impl EventStart {
 /// The key that sounds in a packet of audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InbandDtmf {
-    /// There is none.
     Absent,
     /// It is one for the other party.
     Passes,
@@ -175,7 +174,6 @@ impl Leg {
         }
     }
 
-    /// Detects in-band DTMF in a packet.
     pub(super) fn detect_inband_dtmf(
         &mut self,
         codec: Codec,
@@ -202,7 +200,6 @@ impl Leg {
         }
     }
 
-    /// Sends the frame of a digit as an event.
     #[allow(
         clippy::too_many_arguments,
         reason = "one step of `tick`, cut off for its length"
@@ -246,7 +243,6 @@ impl Leg {
         self.count_sent(sent, payload.len(), sink);
     }
 
-    /// Sends the frame of a digit as sound.
     pub(super) fn send_dtmf_tone(
         &mut self,
         media: &LegMedia,

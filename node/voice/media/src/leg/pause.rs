@@ -33,7 +33,6 @@ const OVERTAKEN: i16 = 100;
 pub(super) enum PacketContent {
     /// So many samples of sound.
     Sound(usize),
-    /// A key.
     Key,
     /// The background of the pause that begins.
     Background,
@@ -67,7 +66,6 @@ fn is_before((source, number): Number, (other, later): Number) -> bool {
     source == other && (-OVERTAKEN..0).contains(&step)
 }
 
-/// The pauses of one far end.
 #[derive(Debug, Default)]
 pub(super) struct DtxTracker {
     /// It has made some before.
@@ -181,7 +179,6 @@ impl Leg {
         self.hear_background(background.filter(|_| have_opus != [true, true]));
     }
 
-    /// Nothing is relayed to this leg any more.
     pub(crate) fn on_unbridge(&mut self) {
         (self.noise, self.ringback) = (None, None);
     }

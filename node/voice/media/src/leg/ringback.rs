@@ -13,7 +13,6 @@ use crate::types::{Codec, PlayToken, Repeat, Ringback};
 /// Audio that peaks below this (−54 dBov) is an idle channel.
 const AUDIBLE: u16 = 64;
 
-/// A far end that rings.
 #[derive(Debug)]
 pub(super) struct RingbackState {
     mode: Ringback,

@@ -92,7 +92,6 @@ impl Leg {
         }
     }
 
-    /// The same for a report.
     pub(super) fn protect_rtcp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         match &mut self.srtp {
             Some(srtp) => srtp.outbound.protect_rtcp(buffer, length),

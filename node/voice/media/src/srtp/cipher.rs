@@ -13,7 +13,6 @@ use strowger_types::srtp::{MasterKey, Suite};
 
 use super::REPORT_HEADER;
 
-/// Bytes of the tag of AES-GCM.
 const GCM_TAG: usize = 16;
 /// Bytes that follow an RTCP packet: whether it is encrypted, and its number.
 const WORD: usize = 4;
@@ -57,7 +56,6 @@ pub(super) struct AesCmHmac {
     tag: usize,
 }
 
-/// AES-GCM.
 pub(super) enum Gcm {
     Short(Box<Aes128Gcm>),
     Long(Box<Aes256Gcm>),

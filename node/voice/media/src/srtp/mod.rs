@@ -28,7 +28,6 @@ const REPORT_HEADER: usize = 8;
 /// Reports with one key (RFC 3711 §9.2).
 const REPORTS_MAX: u32 = 1 << 31;
 
-/// Why a packet was not opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnprotectError {
@@ -40,7 +39,6 @@ pub enum UnprotectError {
     Repeated,
 }
 
-/// Encrypts the packets that one side sends.
 pub struct SrtpSender {
     packets: Cipher,
     reports: Cipher,
@@ -91,7 +89,6 @@ impl SrtpSender {
         Some(length)
     }
 
-    /// The same for RTCP.
     pub fn protect_rtcp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         let ssrc = second_word(buffer.get(..length)?)?;
         let index = self.reports_sent;
@@ -103,7 +100,6 @@ impl SrtpSender {
     }
 }
 
-/// Opens the packets that one side sends.
 pub struct SrtpReceiver {
     packets: Cipher,
     reports: Cipher,

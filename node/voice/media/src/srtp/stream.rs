@@ -51,7 +51,6 @@ impl ReplayWindow {
         }
     }
 
-    /// Notes that it has passed.
     pub(super) fn mark_seen(&mut self, index: u64) {
         let ahead = (index + 1).saturating_sub(self.next);
         if ahead > 0 {
@@ -94,7 +93,6 @@ impl Span {
     }
 }
 
-/// A stream that was heard.
 #[derive(Debug)]
 pub(super) struct InboundStream {
     pub(super) ssrc: u32,

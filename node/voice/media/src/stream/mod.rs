@@ -23,7 +23,6 @@ use crate::received::ReceivedPacket;
 
 /// Samples in a [`Frame`].
 const FRAME: usize = 160;
-/// The duration of a [`Frame`].
 pub const FRAME_TIME: Duration = Duration::from_millis(20);
 const SILENCE: u8 = g711::encode(Law::Mu, 0);
 

@@ -70,7 +70,6 @@ pub fn fingerprint() -> Option<[u8; 32]> {
     Identity::present().map(|identity| identity.fingerprint)
 }
 
-/// Why a handshake has failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DtlsError {
     #[error("the certificate does not match the SDP fingerprint")]

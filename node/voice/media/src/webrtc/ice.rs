@@ -15,7 +15,6 @@ const PROVED_MAX: usize = 8;
 /// Longest answer: its head, an address of IPv6, two codes.
 const ANSWER_MAX: usize = 128;
 
-/// Our side of the checks.
 pub(super) struct Ice {
     name: String,
     password: String,
@@ -24,7 +23,6 @@ pub(super) struct Ice {
     proved: Vec<SocketAddr>,
 }
 
-/// The answer to a check.
 pub(super) struct BindingResponse {
     buffer: [u8; ANSWER_MAX],
     length: usize,

@@ -47,19 +47,16 @@ pub struct WebRtcParams {
     pub keys: Option<SrtpKeys>,
 }
 
-/// The way to a browser, and the handshake that gives its keys.
 pub(crate) struct WebRtcTransport {
     fingerprint: [u8; 32],
     ice: Ice,
     handshake: Option<Box<Handshake>>,
     handshakes: u8,
-    /// There are keys.
     is_secured: bool,
     /// When the browser has proved last that it is there.
     heard_at: Option<Instant>,
 }
 
-/// The fate of a datagram.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DemuxResult {
     /// It was for this module.

@@ -5,12 +5,10 @@ use crate::timer::Intervals;
 use crate::trace::HepCollector;
 use crate::transport::{LocalCertResolver, RateLimits};
 
-/// Settings of an endpoint.
 #[derive(Debug, Clone)]
 pub struct EndpointConfig {
     /// Shared by the cluster; signs tags, Call-IDs and branches.
     pub token_key: [u8; 32],
-    /// Limits for what one source may send.
     pub rate: RateLimits,
     /// Largest number of connections. Each takes a descriptor of the process.
     pub connections_max: usize,

@@ -164,7 +164,6 @@ impl std::fmt::Debug for IncomingRequest {
 }
 
 impl IncomingRequest {
-    /// The request.
     #[must_use]
     pub fn request(&self) -> &Request {
         &self.request
@@ -215,7 +214,6 @@ impl std::fmt::Debug for IncomingInvite {
 }
 
 impl IncomingInvite {
-    /// The request.
     #[must_use]
     pub fn request(&self) -> &Request {
         &self.request
@@ -233,13 +231,11 @@ impl IncomingInvite {
         self.injected
     }
 
-    /// True if the caller has cancelled meanwhile.
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.core.table.is_cancelled(&self.key)
     }
 
-    /// The SDP offer.
     #[must_use]
     pub fn sdp(&self) -> Option<String> {
         self.request.sdp()
@@ -252,7 +248,6 @@ impl IncomingInvite {
         self.request.to_bytes()
     }
 
-    /// Sends 100 Trying.
     pub fn trying(&self) {
         self.core
             .respond(&self.key, &response_to(&self.request, 100, "", None));

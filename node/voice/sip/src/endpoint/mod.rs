@@ -50,11 +50,9 @@ use tokio::sync::oneshot;
 /// The extensions that we offer (RFC 3262, RFC 4028, RFC 3891).
 pub(crate) const SUPPORTED: &str = "100rel, timer, replaces";
 
-/// Why a leg could not be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The leg table is full.
     #[error("too many legs")]
     TooManyLegs,
     /// The token names a leg that is here already.
@@ -72,7 +70,6 @@ pub enum RequestError {
     /// No final response in 64·T1.
     #[error("transaction timed out")]
     Timeout,
-    /// The transaction table is full.
     #[error("too many transactions")]
     TooManyTransactions,
 }
@@ -189,7 +186,6 @@ impl Endpoint {
         self.core.transport.unbind(ip).await
     }
 
-    /// The addresses bound here.
     #[must_use]
     pub fn bound_addresses(&self) -> Vec<IpAddr> {
         self.core.transport.bound_addresses()
@@ -224,7 +220,6 @@ impl Endpoint {
         *self.core.public.write() = public;
     }
 
-    /// That address.
     #[must_use]
     pub fn public_address(&self) -> Option<PublicAddress> {
         self.core.public.read().clone()
@@ -245,7 +240,6 @@ impl Endpoint {
         }
     }
 
-    /// True while quiet.
     pub fn is_quiet(&self) -> bool {
         self.core.transport.is_quiet()
     }
@@ -373,7 +367,6 @@ impl Endpoint {
         Some(Dialog::from_invite(&request, token, tag, flow))
     }
 
-    /// The leg of this token, if it is on this node.
     #[must_use]
     pub fn leg(&self, token: LegToken) -> Option<Leg> {
         self.core.leg(token).map(|_| self.leg_handle(token))
@@ -400,7 +393,6 @@ impl Endpoint {
         self.core.tracer.traced_messages(threads)
     }
 
-    /// The memory that these messages take, in bytes.
     #[must_use]
     pub fn trace_bytes(&self) -> usize {
         self.core.tracer.ladders().map(Ladder::size).sum()
@@ -494,13 +486,11 @@ impl Endpoint {
         self.core.transport.trusts(source)
     }
 
-    /// Counters.
     #[must_use]
     pub fn stats(&self) -> &Stats {
         &self.core.stats
     }
 
-    /// Live transactions.
     #[must_use]
     pub fn transaction_count(&self) -> usize {
         self.core.table.len()
@@ -626,7 +616,6 @@ impl EndpointCore {
             .arm(after, TimerEvent::Leg(token, timer, generation));
     }
 
-    /// Answers a request through its server transaction.
     pub(crate) fn respond(&self, key: &TransactionKey, response: &Response) {
         self.table
             .respond(self, key, response.status, response.to_bytes());
@@ -648,7 +637,6 @@ impl EndpointCore {
         self.table.stop_retransmitting(key);
     }
 
-    /// The request of ours that a response belongs to.
     pub(crate) fn request_of(&self, response: &Response) -> Option<Request> {
         let (via, cseq) = (response.headers.via_ref()?, response.headers.cseq()?);
         self.table
@@ -670,7 +658,6 @@ impl EndpointCore {
         self.transport.bound_for(flow.local.ip()).is_some()
     }
 
-    /// Counts a message that a leg dropped.
     pub(crate) fn count_drop(&self, cause: DropReason) {
         self.stats.count_dropped(cause);
     }
@@ -794,7 +781,6 @@ impl EndpointCore {
         branch
     }
 
-    /// The methods we accept.
     pub(crate) fn allowed_methods(&self) -> &'static str {
         "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE"
     }

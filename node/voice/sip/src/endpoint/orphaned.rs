@@ -24,7 +24,6 @@ pub(crate) fn initial_branch_seed(number: u32) -> u64 {
 /// An INVITE whose sender died.
 #[derive(Debug, Clone)]
 pub struct OrphanedInvite {
-    /// The leg it was sent for.
     pub token: LegToken,
     /// Its Request-URI.
     pub target: Uri,
@@ -38,7 +37,6 @@ pub struct OrphanedInvite {
     pub sent_by: SocketAddr,
     /// Caller, without tag.
     pub from: NameAddr,
-    /// Callee.
     pub to: NameAddr,
     /// The reason of the CANCEL, as a cause of Q.850.
     pub q850: u16,
@@ -282,7 +280,6 @@ impl EndpointCore {
 /// The BYE for a dialog that has no leg.
 pub(crate) struct OrphanBye {
     pub(crate) request: Request,
-    /// The leg whose INVITE began the dialog.
     pub(crate) token: LegToken,
     pub(crate) flow: Flow,
     /// Our address in its Via.

@@ -187,7 +187,6 @@ impl EndpointCore {
         }
     }
 
-    /// A timer of a request that we have received has fired.
     pub(super) fn on_server_timer(&self, key: &TransactionKey, kind: TransactionTimer) {
         if let Some(source) = self.table.on_server_timer(self, key, kind) {
             self.handler.on_rejection_ack_timeout(source);
@@ -385,7 +384,6 @@ impl EndpointCore {
     }
 }
 
-/// True for the extensions we support.
 fn is_supported(method: &Method, tag: &str) -> bool {
     // A registrar that keeps the Path supports it (RFC 3327 §5.3); for other methods it means
     // nothing.

@@ -30,7 +30,6 @@ impl RestoredInvite {
         })
     }
 
-    /// The caller's offer, if it has made one.
     #[must_use]
     pub fn sdp(&self) -> Option<String> {
         self.request.sdp()

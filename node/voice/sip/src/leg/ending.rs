@@ -25,7 +25,6 @@ pub(super) struct ByeDelivery {
 }
 
 impl LegMachine {
-    /// Sends the BYE of this leg.
     pub(super) fn deliver_bye(&mut self, core: &EndpointCore) {
         if self.dialog.flow.protocol.is_reliable()
             && let Some(ways) = core.flow_resolver(self.token)

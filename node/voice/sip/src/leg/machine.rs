@@ -26,7 +26,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-/// The phase of a leg.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// UAS: the INVITE is unanswered.
@@ -63,7 +62,6 @@ pub(crate) struct LegMachine {
     pub(super) reminder: Option<OkProbe>,
     /// The peer's UPDATE or PRACK whose offer the owner has not answered.
     pub(super) offered: Option<PendingOffer>,
-    /// Our UPDATE that has no final response yet.
     pub(super) updating: Option<UpdatePurpose>,
     /// Our provisional responses, if the peer requires reliable ones.
     pub(super) reliable: Option<ReliableProvisionals>,
@@ -103,10 +101,8 @@ pub(crate) struct LegMachine {
     alarms: [Alarm; LegTimer::COUNT],
 }
 
-/// One timer of a leg.
 #[derive(Clone, Copy, Default)]
 struct Alarm {
-    /// Time at which it is due; `None` when it is not armed.
     due: Option<Instant>,
     /// The only valid entry in the timer queue, and its time.
     queued: Option<(u32, Instant)>,
@@ -323,7 +319,6 @@ impl LegMachine {
         }
     }
 
-    /// A response to a request of this leg.
     pub(crate) fn on_response(&mut self, core: &EndpointCore, response: &Response) {
         let Some(cseq) = response.headers.cseq() else {
             return;
@@ -366,7 +361,6 @@ impl LegMachine {
         }
     }
 
-    /// No final response came in time to a request of this leg.
     pub(crate) fn on_no_response(&mut self, core: &EndpointCore, method: &Method) {
         match method {
             Method::Invite => self.on_invite_timeout(core),
@@ -693,7 +687,6 @@ pub(super) fn reason_headers(q850: Option<u16>) -> Vec<(HeaderName, String)> {
         .collect()
 }
 
-/// The version number of an SDP's `o=` line.
 pub(super) fn sdp_version(sdp: &str) -> Option<u64> {
     let line = sdp.lines().find_map(|line| line.strip_prefix("o="))?;
     line.split(' ').nth(2)?.parse().ok()

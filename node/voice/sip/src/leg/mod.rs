@@ -42,7 +42,6 @@ use crate::transport::Flow;
 use bytes::Bytes;
 use std::sync::Arc;
 
-/// The side that ended a leg.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LegEndedBy {
     /// We did, on command.
@@ -54,7 +53,6 @@ pub enum LegEndedBy {
     Lost,
 }
 
-/// An event of a leg.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LegEvent {
@@ -62,7 +60,6 @@ pub enum LegEvent {
     Ringing,
     /// UAC: any other provisional response above 100 (180 with SDP too).
     Progress {
-        /// Its status.
         status: u16,
         /// Early media.
         sdp: Option<String>,
@@ -76,9 +73,7 @@ pub enum LegEvent {
     Answered {
         /// The SDP answer, or the offer when our INVITE had none.
         sdp: Option<String>,
-        /// The peer's tag.
         remote_tag: String,
-        /// The peer's Contact.
         contact: Uri,
     },
     /// UAC: a 2xx that crossed our CANCEL; it is acknowledged. Reported only if
@@ -101,7 +96,6 @@ pub enum LegEvent {
         status: u16,
         /// Reason phrase as sent by the peer.
         reason: String,
-        /// Retry-After in seconds.
         retry_after_s: Option<u32>,
         /// Q.850 cause of the Reason header.
         q850: Option<u16>,
@@ -120,10 +114,7 @@ pub enum LegEvent {
     },
     /// The peer offers another session before the call is answered. Answer with `accept_reinvite` or
     /// `reject_reinvite`, at once: our 2xx waits for that.
-    EarlyOffer {
-        /// The offer.
-        sdp: String,
-    },
+    EarlyOffer { sdp: String },
     /// Our re-INVITE was answered with 2xx.
     ReinviteAnswered {
         /// The SDP answer, or the offer when ours carried none (then call `ack(Some(answer))`).
@@ -138,12 +129,7 @@ pub enum LegEvent {
     /// The peer has a new address or transport. Precedes the event of the request that showed it.
     Moved,
     /// An INFO request; it was answered 200.
-    Info {
-        /// Content-Type.
-        content_type: String,
-        /// Body.
-        body: Bytes,
-    },
+    Info { content_type: String, body: Bytes },
     /// The peer asks for a transfer (REFER). Answer with `answer_refer` or `report_refer`.
     Referred {
         /// Number of the request, for reports on the transfer.
@@ -155,19 +141,14 @@ pub enum LegEvent {
     },
     /// The final response to an `info` or `options` of ours. 408 when none came, or when no
     /// connection leads to the peer; then the leg goes on.
-    Replied {
-        /// Status.
-        status: u16,
-    },
+    Replied { status: u16 },
     /// UAS: the peer cancelled before we answered. The leg is over.
     Cancelled,
     /// UAS: no ACK came for our 2xx in 64·T1. BYE is sent; `Ended` follows.
     AckTimeout,
     /// UAC: no answer to the INVITE came in time. The leg is over.
     Timeout,
-    /// The leg is over.
     Ended {
-        /// The side that ended it.
         by: LegEndedBy,
         /// Q.850 cause of the Reason header.
         q850: Option<u16>,
@@ -178,7 +159,6 @@ pub enum LegEvent {
 /// on (into a channel or mailbox), never block and never call the leg.
 pub type LegSink = Arc<dyn Fn(LegToken, LegEvent) + Send + Sync>;
 
-/// A sink that fills a channel.
 #[must_use]
 pub fn channel_sink(sender: tokio::sync::mpsc::UnboundedSender<(LegToken, LegEvent)>) -> LegSink {
     Arc::new(move |token, event| {
@@ -187,14 +167,12 @@ pub fn channel_sink(sender: tokio::sync::mpsc::UnboundedSender<(LegToken, LegEve
     })
 }
 
-/// The reason why a command was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LegError {
     /// The leg is not on this node, or not any more.
     #[error("no such leg")]
     Gone,
-    /// The command does not fit the leg's state.
     #[error("not allowed in the current leg state")]
     WrongState,
     /// Another INVITE or request of the same kind is not finished.
@@ -216,7 +194,6 @@ impl std::fmt::Debug for Leg {
 }
 
 impl Leg {
-    /// The token of the leg.
     #[must_use]
     pub fn token(&self) -> LegToken {
         self.token
@@ -551,7 +528,6 @@ impl Leg {
             .unwrap_or(false)
     }
 
-    /// The flow to the peer; `None` when the leg is over.
     #[must_use]
     pub fn flow(&self) -> Option<Flow> {
         let flow = self.with(|machine, _| Ok(machine.flow_in_use()));

@@ -59,7 +59,6 @@ impl LegMachine {
         });
     }
 
-    /// Answers the peer's REFER.
     pub(super) fn answer_refer(
         &mut self,
         core: &EndpointCore,

@@ -18,7 +18,6 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The option tag of the extension.
 const TAG: &str = "100rel";
 
 /// How far the peer knows our SDP from a reliable response.
@@ -30,9 +29,7 @@ enum Told {
     Known,
 }
 
-/// Our reliable responses to the peer's INVITE.
 pub(super) struct ReliableProvisionals {
-    /// Sequence number of the INVITE.
     cseq: u32,
     /// True if the INVITE had an offer; otherwise we make one.
     had_offer: bool,
@@ -107,7 +104,6 @@ fn acknowledged(headers: &Headers) -> Option<(u32, u32)> {
     is_invite.then_some((rseq, cseq))
 }
 
-/// The number of a reliable response; `None` for any other.
 fn rseq_of(response: &Response) -> Option<u32> {
     let headers = &response.headers;
     let is_reliable = headers.has_token(&HeaderName::Require, TAG);
@@ -116,7 +112,6 @@ fn rseq_of(response: &Response) -> Option<u32> {
 
 /// The called side.
 impl LegMachine {
-    /// True if a provisional response has to carry our offer.
     pub(super) fn needs_offer(&self) -> bool {
         let waits = self.phase == Phase::Incoming;
         waits
@@ -285,11 +280,8 @@ impl LegMachine {
 
 /// An early dialog that our INVITE has begun.
 pub(super) struct EarlyDialog {
-    /// The peer's tag.
     tag: String,
-    /// Last sequence number we used.
     local_cseq: u32,
-    /// Last sequence number the peer used.
     remote_cseq: Option<u32>,
     /// Number of the last reliable response.
     rseq: Option<u32>,
@@ -415,7 +407,6 @@ impl LegMachine {
         self.dialog.check_cseq(number)
     }
 
-    /// The next sequence number for a request that is sent again.
     pub(super) fn next_retry_cseq(&mut self, request: &Request) -> u32 {
         if self.phase == Phase::Outgoing
             && let Some(tag) = request.headers.to_tag()

@@ -13,7 +13,6 @@ use crate::registrar::listen_address;
 use crate::transaction::TransactionKey;
 use crate::transport::{Flow, Protocol};
 
-/// Where an in-dialog request came from.
 #[derive(Clone, Copy)]
 pub(crate) struct RequestSource {
     pub(crate) flow: Flow,

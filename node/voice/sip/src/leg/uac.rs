@@ -18,7 +18,6 @@ use std::time::Duration;
 /// The extensions that we offer in a re-INVITE and in an INVITE without SDP.
 const SUPPORTED_WITHIN: &str = "timer, replaces";
 
-/// Content of an outgoing INVITE, and how its leg behaves.
 #[derive(Debug, Clone)]
 pub struct InviteSpec {
     /// The token of the new leg; Call-ID, From tag and branches are made from it.
@@ -31,7 +30,6 @@ pub struct InviteSpec {
     pub route: Vec<String>,
     /// Caller, with display name.
     pub from: NameAddr,
-    /// Callee.
     pub to: NameAddr,
     /// The offer; `None` asks the callee for one.
     pub sdp: Option<String>,
@@ -68,7 +66,6 @@ pub(super) struct UacInvite {
     /// Refused for glare; it waits for its retry.
     pub(super) backing_off: bool,
     pub(super) attempts: u32,
-    /// Copy of [`InviteSpec::keeps_crossed`].
     pub(super) keeps_crossed: bool,
     /// Those of [`InviteSpec::other_sdps`] that are not sent yet.
     other_sdps: Vec<String>,
@@ -167,7 +164,6 @@ impl LegMachine {
         machine
     }
 
-    /// Sends the INVITE.
     pub(crate) fn start_invite(&mut self, core: &EndpointCore, spec: InviteSpec) {
         let mut request = self.invite_request(core, spec.sdp);
         for (name, value) in spec.headers {
@@ -524,7 +520,6 @@ impl LegMachine {
         self.send_invite(core, request);
     }
 
-    /// True once any response to our INVITE came.
     pub(super) fn has_response(&self) -> bool {
         let waiting = self
             .calling

@@ -25,7 +25,6 @@ pub(super) struct UasInvite {
     key: TransactionKey,
     request: Arc<Request>,
     cseq: u32,
-    /// The last provisional response.
     provisional: Option<Response>,
     /// Our 2xx, repeated until its ACK.
     ok: Option<Bytes>,
@@ -66,7 +65,6 @@ impl UasInvite {
 }
 
 impl LegMachine {
-    /// The leg of an incoming INVITE.
     pub(crate) fn incoming(
         core: &EndpointCore,
         token: LegToken,
@@ -79,7 +77,6 @@ impl LegMachine {
         Self::of_dialog(core, dialog, key, request, sink)
     }
 
-    /// The same for an INVITE that another node received.
     pub(crate) fn restored(
         core: &EndpointCore,
         (token, epoch): (LegToken, u32),

@@ -14,7 +14,6 @@ use std::sync::Arc;
 /// The peer's UPDATE or PRACK whose offer the owner has not answered yet.
 pub(super) type PendingOffer = (TransactionKey, Arc<Request>);
 
-/// The reason for an UPDATE of ours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum UpdatePurpose {
     Refresh,
@@ -115,7 +114,6 @@ impl LegMachine {
         core.respond(key, &ok);
     }
 
-    /// Accepts the open offer with our answer.
     pub(super) fn accept_pending_offer(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let Some((key, request)) = self.offered.take() else {
             return;
@@ -130,7 +128,6 @@ impl LegMachine {
         self.send_identity_update(core);
     }
 
-    /// Refuses the open offer, if there is one.
     pub(super) fn reject_pending_offer(&mut self, core: &EndpointCore, status: u16) {
         let Some((key, request)) = self.offered.take() else {
             return;
@@ -168,7 +165,6 @@ impl LegMachine {
         self.send_request(core, update);
     }
 
-    /// The final response to an UPDATE of ours.
     pub(super) fn on_update_response(&mut self, core: &EndpointCore, response: &Response) {
         let for_identity = self.updating.take() == Some(UpdatePurpose::Identity);
         if response.is_success() {
@@ -191,7 +187,6 @@ impl LegMachine {
         self.send_identity_update(core);
     }
 
-    /// No response came to an UPDATE of ours.
     pub(super) fn on_update_timeout(&mut self, core: &EndpointCore) {
         if self.updating.take() == Some(UpdatePurpose::Identity) {
             self.dialog.peer_updates = false;

@@ -16,7 +16,6 @@ use std::net::SocketAddr;
 pub struct NameAddr {
     /// Display name without its quotes, unescaped.
     pub display: Option<String>,
-    /// The URI.
     pub uri: Uri,
     /// Header parameters as written, from the first `;`.
     pub params: String,
@@ -66,7 +65,6 @@ impl NameAddr {
         param_of(&self.params, name)
     }
 
-    /// The tag.
     #[must_use]
     pub fn tag(&self) -> Option<&str> {
         self.param("tag").flatten()
@@ -188,7 +186,6 @@ impl Via {
         ViaRef::split(text).is_some_and(|via| via.has_valid_params())
     }
 
-    /// The branch parameter.
     #[must_use]
     pub fn branch(&self) -> Option<&str> {
         self.param("branch").flatten()
@@ -243,7 +240,6 @@ impl<'a> ViaRef<'a> {
         self.params.is_empty() || valid_params(self.params)
     }
 
-    /// The branch parameter.
     pub(crate) fn branch(&self) -> Option<&'a str> {
         param_of(self.params, "branch").flatten()
     }
@@ -283,7 +279,6 @@ impl<'a> ViaRef<'a> {
 pub struct CSeq {
     /// Sequence number, below 2^31.
     pub number: u32,
-    /// Method.
     pub method: super::Method,
 }
 
@@ -310,12 +305,10 @@ impl CSeq {
 pub struct ReasonValue {
     /// `SIP`, `Q.850` …
     pub protocol: String,
-    /// The cause.
     pub cause: Option<u16>,
 }
 
 impl ReasonValue {
-    /// Reads one value.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (protocol, params) = split_before(text, b';');
@@ -342,14 +335,12 @@ impl ReasonValue {
 /// Session-Expires (RFC 4028 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionExpires {
-    /// Interval in seconds.
     pub seconds: u32,
     /// The side that refreshes: `Some(true)` the UAC, `Some(false)` the UAS, `None` left open.
     pub refresher_uac: Option<bool>,
 }
 
 impl SessionExpires {
-    /// Reads the value.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (seconds, params) = split_before(text, b';');

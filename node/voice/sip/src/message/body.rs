@@ -13,7 +13,6 @@ const DEPTH_MAX: usize = 4;
 /// Parts of one body that are read.
 const PARTS_MAX: usize = 32;
 
-/// Content of a body, as far as we need it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum BodyContent<'a> {
     /// No SDP, and no part that we must understand.
@@ -24,7 +23,6 @@ pub(crate) enum BodyContent<'a> {
     Foreign,
 }
 
-/// The content of a body that came with these headers.
 pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyContent<'a> {
     if body.trim_ascii().is_empty() {
         return BodyContent::Nothing;

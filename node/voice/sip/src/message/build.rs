@@ -49,7 +49,6 @@ pub fn new_request(method: Method, uri: Uri) -> Request {
     }
 }
 
-/// The usual reason phrase of a status.
 #[must_use]
 pub fn reason_phrase(status: u16) -> &'static str {
     match status {

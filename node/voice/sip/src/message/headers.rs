@@ -21,7 +21,6 @@ macro_rules! header_names {
         #[non_exhaustive]
         pub enum HeaderName {
             $(#[doc = concat!("`", $name, "`")] $variant,)*
-            /// Any other header, as written.
             Other(String),
         }
 
@@ -37,7 +36,6 @@ macro_rules! header_names {
                 Self::Other(text.to_owned())
             }
 
-            /// The name as written on the wire.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 match self {
@@ -96,13 +94,11 @@ impl Headers {
         }
     }
 
-    /// Number of header fields.
     #[must_use]
     pub fn len(&self) -> usize {
         self.fields.len()
     }
 
-    /// True without any field.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.fields.is_empty()
@@ -133,7 +129,6 @@ impl Headers {
         self.fields.insert(at, (name, place));
     }
 
-    /// Removes every field of this name.
     pub fn remove(&mut self, name: &HeaderName) {
         while self.remove_first(name).is_some() {}
     }
@@ -196,7 +191,6 @@ impl Headers {
         })
     }
 
-    /// All fields in order.
     pub fn iter(&self) -> impl Iterator<Item = (&HeaderName, &str)> {
         self.fields.iter().map(|(n, place)| (n, self.value(place)))
     }
@@ -207,13 +201,11 @@ impl Headers {
         self.get(&HeaderName::CallId).unwrap_or("")
     }
 
-    /// From.
     #[must_use]
     pub fn from(&self) -> Option<NameAddr> {
         self.get(&HeaderName::From).and_then(NameAddr::parse)
     }
 
-    /// To.
     #[must_use]
     pub fn to(&self) -> Option<NameAddr> {
         self.get(&HeaderName::To).and_then(NameAddr::parse)
@@ -238,12 +230,10 @@ impl Headers {
         Via::parse(split_list(first).next()?)
     }
 
-    /// The same without copies.
     pub(crate) fn via_ref(&self) -> Option<ViaRef<'_>> {
         ViaRef::split(split_list(self.get(&HeaderName::Via)?).next()?)
     }
 
-    /// CSeq.
     #[must_use]
     pub fn cseq(&self) -> Option<CSeq> {
         self.get(&HeaderName::CSeq).and_then(CSeq::parse)
@@ -258,7 +248,6 @@ impl Headers {
             .map(|address| address.uri)
     }
 
-    /// Max-Forwards.
     #[must_use]
     pub fn max_forwards(&self) -> Option<u32> {
         self.number(&HeaderName::MaxForwards)
@@ -295,7 +284,6 @@ impl Headers {
             .and_then(|reason| reason.cause)
     }
 
-    /// A header whose value is one number.
     #[must_use]
     pub fn number(&self, name: &HeaderName) -> Option<u32> {
         self.get(name)?.trim().parse().ok()
@@ -329,7 +317,6 @@ impl fmt::Debug for Headers {
     }
 }
 
-/// The `tag` parameter behind the address of a From or To value.
 fn tag_of(value: &str) -> Option<&str> {
     // Parameters start behind '>' when the address is bracketed, else at the first ';'. A quoted
     // display name may contain '>' as well, and rfind is still right because parameters of From

@@ -27,7 +27,6 @@ pub use uri::{Scheme, Uri, escape_user, format_host};
 use bytes::Bytes;
 use std::fmt::{self, Write};
 
-/// A request method.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Method {
@@ -55,7 +54,6 @@ pub enum Method {
     Subscribe,
     /// RFC 6665.
     Notify,
-    /// Any other method, as written.
     Other(String),
 }
 
@@ -80,7 +78,6 @@ impl Method {
         }
     }
 
-    /// The name on the wire.
     #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
@@ -107,20 +104,15 @@ impl fmt::Display for Method {
     }
 }
 
-/// A request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// The method.
     pub method: Method,
-    /// The Request-URI.
     pub uri: Uri,
     /// Header fields in order.
     pub headers: Headers,
-    /// The body; empty when there is none.
     pub body: Bytes,
 }
 
-/// A response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Response {
     /// Status code, 100 to 699.
@@ -129,21 +121,16 @@ pub struct Response {
     pub reason: String,
     /// Header fields in order.
     pub headers: Headers,
-    /// The body; empty when there is none.
     pub body: Bytes,
 }
 
-/// A request or a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
-    /// A request.
     Request(Request),
-    /// A response.
     Response(Response),
 }
 
 impl Message {
-    /// The header fields.
     #[must_use]
     pub fn headers(&self) -> &Headers {
         match self {
@@ -152,7 +139,6 @@ impl Message {
         }
     }
 
-    /// The bytes on the wire.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         match self {
@@ -201,14 +187,12 @@ impl Response {
         sdp_of(&self.headers, &self.body)
     }
 
-    /// Adds a header; for building answers in one expression.
     #[must_use]
     pub fn with_header(mut self, name: HeaderName, value: impl AsRef<str>) -> Self {
         self.headers.push(name, value);
         self
     }
 
-    /// Sets the body and its Content-Type.
     #[must_use]
     pub fn with_body(mut self, content_type: &str, body: impl Into<Bytes>) -> Self {
         self.headers.set(HeaderName::ContentType, content_type);
@@ -216,13 +200,11 @@ impl Response {
         self
     }
 
-    /// True for 1xx.
     #[must_use]
     pub fn is_provisional(&self) -> bool {
         self.status < 200
     }
 
-    /// True for 2xx.
     #[must_use]
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)

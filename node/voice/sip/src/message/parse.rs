@@ -13,11 +13,9 @@ use bytes::Bytes;
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-/// A fault in a message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}", header.as_deref().map(|h| format!(" in {h}")).unwrap_or_default())]
 pub struct ParseError {
-    /// The fault.
     pub reason: &'static str,
     /// The header it was found in.
     pub header: Option<String>,
@@ -32,10 +30,8 @@ impl ParseError {
     }
 }
 
-/// A message that was not accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectedMessage {
-    /// The fault.
     pub error: ParseError,
     /// The answer to send, if the message is a request with a usable return address.
     pub response: Option<Box<Response>>,

@@ -9,7 +9,6 @@ use super::{HeaderName, ParseError};
 /// and as its peer's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replaces {
-    /// Call-ID.
     pub call_id: String,
     /// The receiver's own tag. Phones leave it empty for a call that has had no response with a tag yet.
     pub to_tag: String,

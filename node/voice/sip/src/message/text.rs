@@ -3,7 +3,6 @@
 //! The methods of `str` decode characters, and prepare each search as if the text were long. In header values
 //! that takes most of the time. All separators of SIP are ASCII, so a cut at one never splits a character.
 
-/// A set of ASCII characters.
 pub(crate) struct AsciiSet([bool; 256]);
 
 /// The characters of a token (RFC 3261 §25.1).
@@ -12,7 +11,6 @@ pub(crate) const TOKEN: AsciiSet = AsciiSet::new("-.!%*_+`'~").and_alphanumerics
 pub(crate) const BLANK: AsciiSet = AsciiSet::new(" \t");
 
 impl AsciiSet {
-    /// The set of these characters.
     pub(crate) const fn new(members: &str) -> Self {
         let (mut set, mut left) = (Self([false; 256]), members.as_bytes());
         while let [first, rest @ ..] = left {
@@ -22,14 +20,12 @@ impl AsciiSet {
         set
     }
 
-    /// This set with all letters and digits.
     pub(crate) const fn and_alphanumerics(self) -> Self {
         self.and_range(b'0', b'9')
             .and_range(b'a', b'z')
             .and_range(b'A', b'Z')
     }
 
-    /// This set with the characters from `first` to `last`.
     pub(crate) const fn and_range(mut self, mut first: u8, last: u8) -> Self {
         assert!(last.is_ascii());
         while first <= last {
@@ -39,7 +35,6 @@ impl AsciiSet {
         self
     }
 
-    /// True for a member.
     pub(crate) fn contains(&self, byte: u8) -> bool {
         self.0[usize::from(byte)]
     }
@@ -49,7 +44,6 @@ impl AsciiSet {
         text.bytes().all(|byte| self.contains(byte))
     }
 
-    /// True if there is a member in the text.
     pub(crate) fn matches_any(&self, text: &str) -> bool {
         text.bytes().any(|byte| self.contains(byte))
     }

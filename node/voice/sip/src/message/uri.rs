@@ -16,30 +16,23 @@ const HOST: AsciiSet = AsciiSet::new(".-_").and_alphanumerics();
 /// Parameters and headers begin with these.
 const BEHIND_PORT: AsciiSet = AsciiSet::new(";?");
 
-/// The scheme of a URI.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Scheme {
-    /// `sip:`
     Sip,
-    /// `sips:`
     Sips,
     /// `tel:` (RFC 3966).
     Tel,
-    /// Anything else.
     Other(String),
 }
 
-/// A URI.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Uri {
-    /// The scheme.
     pub scheme: Scheme,
     /// User part as written (escaped), with its password; for `tel:` the number; for other
     /// schemes everything behind the colon.
     pub user: Option<String>,
     /// Host name or address (IPv6 in brackets); empty unless `sip:` or `sips:`.
     pub host: String,
-    /// Port, when written.
     pub port: Option<u16>,
     /// Parameters as written, from the first `;`; empty when there are none.
     pub params: String,
@@ -127,7 +120,6 @@ impl<'a> UriRef<'a> {
 }
 
 impl Uri {
-    /// A `sip:` URI.
     #[must_use]
     pub fn sip(user: Option<&str>, host: &str, port: Option<u16>) -> Self {
         Self {
@@ -140,13 +132,11 @@ impl Uri {
         }
     }
 
-    /// A `sip:` URI for a socket address.
     #[must_use]
     pub fn from_address(user: Option<&str>, address: std::net::SocketAddr) -> Self {
         Self::sip(user, &format_host(address.ip()), Some(address.port()))
     }
 
-    /// Reads a URI; `None` when it breaks the grammar.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         UriRef::parse(text).map(|parts| Self {
@@ -178,13 +168,11 @@ impl Uri {
         super::address::param_of(&self.params, name)
     }
 
-    /// The `transport` parameter.
     #[must_use]
     pub fn transport(&self) -> Option<&str> {
         self.param("transport").flatten()
     }
 
-    /// Adds a parameter.
     #[must_use]
     pub fn with_param(mut self, name: &str, value: Option<&str>) -> Self {
         self.params.push(';');
@@ -212,7 +200,6 @@ impl Uri {
         Some(std::net::SocketAddr::new(ip, self.port.unwrap_or(default)))
     }
 
-    /// Appends the URI as text.
     pub fn write_to(&self, out: &mut String) {
         match &self.scheme {
             Scheme::Sip => out.push_str("sip:"),

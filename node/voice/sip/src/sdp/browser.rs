@@ -60,9 +60,7 @@ pub struct WebRtcAttributes {
 /// Both sides of a session with a browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NegotiatedWebRtc {
-    /// Ours.
     pub ours: WebRtcAttributes,
-    /// The browser's.
     pub theirs: WebRtcAttributes,
 }
 

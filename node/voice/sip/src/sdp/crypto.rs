@@ -26,7 +26,6 @@ static BASE64: GeneralPurpose = GeneralPurpose::new(
 /// would make the first message over UDP longer than networks carry in one piece.
 const OFFERED: [Suite; 3] = [Suite::Gcm256, Suite::Gcm128, Suite::Counter80];
 
-/// A line `a=crypto`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CryptoAttribute {
     /// Its number. An answer repeats that of the line it takes.
@@ -75,7 +74,6 @@ impl fmt::Display for CryptoAttribute {
 pub struct LocalSrtpKeys(Vec<MasterKey>);
 
 impl LocalSrtpKeys {
-    /// New ones.
     #[must_use]
     pub fn draw() -> Self {
         let draw = |suite: Suite| {
@@ -89,17 +87,14 @@ impl LocalSrtpKeys {
 /// How our side wants the sound of a leg to travel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum SrtpPolicy {
-    /// In the clear.
     #[default]
     Off,
     /// Encrypted, if the peer can do that.
     Wanted(LocalSrtpKeys),
-    /// Encrypted, and not otherwise.
     Required(LocalSrtpKeys),
 }
 
 impl SrtpPolicy {
-    /// True if nothing goes in the clear.
     #[must_use]
     pub fn is_required(&self) -> bool {
         matches!(self, Self::Required(_))

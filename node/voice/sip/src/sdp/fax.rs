@@ -37,7 +37,6 @@ named_enum! {
 /// The terms of one side. Those that it did not name are `None` or false.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct T38Params {
-    /// Version of T.38.
     pub version: Option<u32>,
     /// Highest rate of the modem, in bit/s.
     pub bit_rate: Option<u32>,
@@ -53,7 +52,6 @@ pub struct T38Params {
     pub buffer: Option<u32>,
     /// Longest datagram that the side takes, in bytes.
     pub datagram: Option<u32>,
-    /// How losses are made good.
     pub error_correction: Option<ErrorCorrection>,
 }
 

@@ -25,18 +25,15 @@ use std::net::IpAddr;
 /// The direction of audio, seen from the side that wrote the SDP (RFC 8866 §6.7).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Direction {
-    /// Both ways.
     SendRecv,
     /// The writer only sends.
     SendOnly,
     /// The writer only receives.
     RecvOnly,
-    /// Neither way.
     Inactive,
 }
 
 impl Direction {
-    /// The attribute name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -58,19 +55,16 @@ impl Direction {
         .find(|direction| direction.as_str().eq_ignore_ascii_case(name))
     }
 
-    /// True when the writer sends.
     #[must_use]
     pub fn sends(self) -> bool {
         matches!(self, Self::SendRecv | Self::SendOnly)
     }
 
-    /// True when the writer wants to receive.
     #[must_use]
     pub fn receives(self) -> bool {
         matches!(self, Self::SendRecv | Self::RecvOnly)
     }
 
-    /// The direction with this sending and receiving.
     #[must_use]
     pub fn from_flags(sends: bool, receives: bool) -> Self {
         match (sends, receives) {
@@ -82,14 +76,11 @@ impl Direction {
     }
 }
 
-/// One payload type of a media description.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Payload {
-    /// RTP payload type.
     pub number: u8,
     /// Encoding name, from `rtpmap` or the static assignment of RFC 3551.
     pub name: String,
-    /// Clock rate in Hz.
     pub rate: u32,
     /// `fmtp` parameters.
     pub fmtp: Option<String>,
@@ -112,7 +103,6 @@ pub struct Media {
     pub address: Option<IpAddr>,
     /// Direction; `c=0.0.0.0` already counts as hold.
     pub direction: Direction,
-    /// Packet time in ms.
     pub ptime_ms: Option<u32>,
     /// The terms of fax, for a section that has T.38 over UDPTL.
     pub fax: Option<T38Params>,
@@ -122,23 +112,17 @@ pub struct Media {
     pub web: Option<WebRtcAttributes>,
 }
 
-/// The `o=` line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
-    /// User name.
     pub user: String,
-    /// Session id.
     pub session: u64,
     /// Version; rises with every change.
     pub version: u64,
-    /// Address.
     pub address: String,
 }
 
-/// A session description.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sdp {
-    /// `o=`
     pub origin: Origin,
     /// `m=` sections in order.
     pub media: Vec<Media>,

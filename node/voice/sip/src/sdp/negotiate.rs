@@ -17,7 +17,6 @@ use strowger_types::srtp::SrtpKeys;
 /// Most of our descriptions have fewer bytes, so that writing one takes memory once.
 const USUAL_BYTES: usize = 512;
 
-/// The codec of a payload, if it is one of ours.
 #[must_use]
 pub fn codec_of(payload: &Payload) -> Option<Codec> {
     let same = |codec: &Codec| payload.name.eq_ignore_ascii_case(codec.as_str());
@@ -30,10 +29,8 @@ pub fn codec_of(payload: &Payload) -> Option<Codec> {
 const EVENT_TYPES: [(u8, u32); 2] = [(101, 8_000), (102, 48_000)];
 /// Payload types without a fixed meaning (RFC 3551 §6).
 const DYNAMIC: std::ops::RangeInclusive<u8> = 96..=127;
-/// Packet time we write.
 const PTIME_MS: u32 = 20;
 
-/// Our side of one audio stream.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalMedia {
     /// Address where we receive RTP.
@@ -44,7 +41,6 @@ pub struct LocalMedia {
     pub codecs: Vec<Codec>,
     /// Whether keys may travel as telephone events (RFC 4733).
     pub events: bool,
-    /// The direction we want.
     pub direction: Direction,
     /// Session id in `o=`; constant for a leg.
     pub session: u64,
@@ -62,7 +58,6 @@ pub struct LocalMedia {
     pub web: Option<WebRtcAttributes>,
 }
 
-/// The result of offer and answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NegotiatedMedia {
     /// Our SDP to send; empty from [`accept_answer`], after which nothing is sent.
@@ -78,7 +73,6 @@ pub struct NegotiatedMedia {
     pub telephone_event: Option<u8>,
     /// Payload type for telephone-event that we asked for. It may differ too.
     pub own_telephone_event: Option<u8>,
-    /// Clock rate of telephone-event.
     pub event_rate: u32,
     /// Address where the peer receives RTP; `None` when it wrote a host name, 0.0.0.0 or port 0.
     pub remote: Option<SocketAddr>,
@@ -111,7 +105,6 @@ pub enum OfferRejection {
     /// Encrypted audio without a key that we can use.
     #[error("no supported SRTP crypto suite")]
     NoCommonSuite,
-    /// None of our codecs.
     #[error("no common codec")]
     NoCommonCodec,
     /// A browser has left out what it needs: credentials for checks, a SHA-256 of its certificate, or
@@ -123,7 +116,6 @@ pub enum OfferRejection {
     NoFax,
 }
 
-/// The reason why the peer's SDP cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NegotiateError {
@@ -135,7 +127,6 @@ pub enum NegotiateError {
     Refused(#[from] OfferRejection),
 }
 
-/// Our offer.
 #[must_use]
 pub fn offer(local: &LocalMedia) -> String {
     let previous = previous(local);
@@ -292,7 +283,6 @@ pub fn rollback_sdp(ours: &str, refused: &str) -> String {
     sdp.to_string()
 }
 
-/// True for telephone events at the clock rate of one of our codecs.
 #[must_use]
 pub fn is_telephone_event(payload: &Payload) -> bool {
     let has_rate = EVENT_TYPES.iter().any(|(_, rate)| payload.rate == *rate);
@@ -309,7 +299,6 @@ fn events_of(media: &Media, codec: Codec) -> Option<&Payload> {
     at(codec.clock_rate()).or_else(|| at(Codec::Pcmu.clock_rate()))
 }
 
-/// Our last SDP.
 fn previous(local: &LocalMedia) -> Option<Sdp> {
     super::parse(local.previous.as_deref()?).ok()
 }

@@ -4,13 +4,11 @@ use super::{CryptoAttribute, Direction, Media, Origin, Payload, Sdp, T38Params, 
 use crate::limits;
 use std::net::IpAddr;
 
-/// The reason why an SDP cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("SDP line {line}: {reason}")]
 pub struct SdpError {
     /// Line number, from 1.
     pub line: usize,
-    /// The fault.
     pub reason: &'static str,
 }
 
@@ -94,7 +92,6 @@ fn cut(text: &str, separator: u8) -> Option<(&str, &str)> {
     text.get(..at).zip(text.get(at + 1..))
 }
 
-/// The part before the first slash.
 fn before_slash(text: &str) -> &str {
     cut(text, b'/').map_or(text, |(first, _)| first)
 }

@@ -21,12 +21,10 @@ use tokio::sync::mpsc;
 /// How often the collector's name is resolved, and at most how often a failure is logged.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Where HEP packets go.
 #[derive(Debug, Clone)]
 pub struct HepCollector {
     /// `HOST:PORT`.
     pub address: String,
-    /// The capture agent ID of this node.
     pub agent_id: u32,
 }
 

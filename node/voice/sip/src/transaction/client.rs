@@ -26,7 +26,6 @@ enum State {
 
 /// The receiver of the response.
 pub(crate) enum ClientOwner {
-    /// A leg.
     Leg(LegToken),
     /// The sender of a request outside any leg; called once, with `None` on timeout.
     Once(Box<dyn FnOnce(Option<Response>) + Send>),
@@ -34,15 +33,11 @@ pub(crate) enum ClientOwner {
     Nobody,
 }
 
-/// Effect of a response or a timer on the owner.
 pub(crate) enum Effect {
     /// Nothing to report; the transaction continues.
     Nothing,
-    /// Deliver the response.
     Deliver,
-    /// No response came in time.
     Timeout,
-    /// The transaction is over.
     Over,
 }
 

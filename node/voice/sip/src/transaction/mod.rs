@@ -27,7 +27,6 @@ use std::time::Duration;
 /// The text of a key is seldom longer.
 const USUAL_KEY_BYTES: usize = 128;
 
-/// Names one transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionKey {
     /// Of the text. Each message looks its transaction up several times, so the hash is worked out once.
@@ -49,7 +48,6 @@ pub(crate) enum SendClass {
     /// A 503 to a request outside dialogs: the caller should try another node, and no call of
     /// this node is affected.
     Refusal,
-    /// Everything else.
     Ordinary,
 }
 
@@ -74,7 +72,6 @@ impl TransactionKey {
         }
     }
 
-    /// The method of the transaction's request.
     pub(crate) fn method(&self) -> Option<Method> {
         self.text.rsplit('|').next().map(Method::from_name)
     }
@@ -129,7 +126,6 @@ impl TransactionKey {
         Self::new(&text)
     }
 
-    /// The client transaction of a request we send.
     pub(crate) fn for_client(branch: &str, method: &Method) -> Self {
         Self::new(&[branch, "|", method.as_str()].concat())
     }

@@ -26,23 +26,18 @@ enum State {
     Accepted,
 }
 
-/// Result of looking up a request in the table.
 #[derive(Debug)]
 pub(crate) enum Arrival {
-    /// A new transaction was made for it.
     New,
     /// It is a retransmission and was handled.
     Absorbed,
-    /// The table has no room for another transaction.
     Full,
 }
 
-/// The response that an ACK belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AckMatch {
     /// A 2xx, or no transaction here: the ACK is for the leg.
     Success,
-    /// Our refusal.
     Refusal,
     /// Our refusal, over TCP: no further ACK can come, so the transaction is over.
     Over,
@@ -99,7 +94,6 @@ impl ServerTx {
         }
     }
 
-    /// The host that sent the request.
     pub(super) fn source(&self) -> IpAddr {
         self.flow.remote.ip()
     }
@@ -114,7 +108,6 @@ impl ServerTx {
         self.invite && repeats && self.state == State::Completed
     }
 
-    /// Handles a retransmission of the request.
     pub(super) fn on_retransmission(&self, wire: &dyn TransactionIo) {
         // In Accepted the leg repeats the 2xx by its own timer. Answering here too would double
         // the traffic for a lost 200.
@@ -125,7 +118,6 @@ impl ServerTx {
         }
     }
 
-    /// Sends a response that is never repeated.
     pub(super) fn send_once(&self, wire: &dyn TransactionIo, bytes: &Bytes) {
         wire.send(&self.flow, bytes, self.class());
     }

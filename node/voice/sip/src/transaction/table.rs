@@ -55,17 +55,13 @@ struct Shard {
     generation: u32,
 }
 
-/// The table has no room for another request.
 #[derive(Debug)]
 pub(crate) struct TransactionTableFull;
 
-/// The effect of a CANCEL on its INVITE.
 pub(crate) enum CancelEffect {
-    /// No such INVITE.
     Unknown,
     /// The INVITE has a final response already.
     TooLate,
-    /// It belongs to this leg.
     Leg(LegToken),
     /// It has no leg yet; it is marked as cancelled.
     Pending(Arc<Request>),
@@ -111,7 +107,6 @@ impl TransactionTable {
             .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
     }
 
-    /// Counts the live server transactions of a source.
     fn count_of(&self, source: IpAddr) -> &AtomicUsize {
         let hash = self.hasher.hash_one(source_key(source));
         let at = usize::try_from(hash % limits::SOURCE_COUNTERS as u64).unwrap_or(0);
@@ -341,7 +336,6 @@ impl TransactionTable {
         lost
     }
 
-    /// Sends a request as a new client transaction.
     pub(crate) fn send(
         &self,
         wire: &dyn TransactionIo,
@@ -394,7 +388,6 @@ impl TransactionTable {
         shard.clients.get(key).is_some_and(ClientTx::is_pending)
     }
 
-    /// The request of a client transaction.
     pub(crate) fn request(&self, key: &TransactionKey) -> Option<Request> {
         let shard = self.shard(key).lock();
         shard

@@ -28,7 +28,6 @@ pub(super) struct Connection {
     pub(super) open: Option<watch::Sender<()>>,
 }
 
-/// How the peer of a connection has proved who it is.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum PeerVerification {
     /// TLS is not agreed on yet, or the connection has none.
@@ -45,7 +44,6 @@ impl Connection {
     }
 }
 
-/// The side that made a connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ConnectionInitiator {
     Peer,

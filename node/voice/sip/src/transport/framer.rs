@@ -3,10 +3,8 @@
 use crate::limits;
 use crate::message::{ParseError, parse_length};
 
-/// The next item in a stream.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Frame {
-    /// One whole message.
     Message(Vec<u8>),
     /// A double CRLF: the peer expects a CRLF as answer.
     Ping,
@@ -20,13 +18,11 @@ pub struct Framer {
 }
 
 impl Framer {
-    /// An empty stream.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds bytes that were read.
     pub fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }

@@ -54,7 +54,6 @@ impl Network {
         self.prefix >= if self.address.is_ipv4() { 32 } else { 64 }
     }
 
-    /// True when the address lies in the block.
     #[must_use]
     pub fn contains(&self, ip: IpAddr) -> bool {
         let (ours, theirs, width) = match (self.address, ip) {
@@ -69,7 +68,6 @@ impl Network {
     }
 }
 
-/// Limits for sources.
 #[derive(Debug, Clone)]
 pub struct RateLimits {
     /// Messages of each kind per second from one address, with a burst of twice as many; 0 means
@@ -87,7 +85,6 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// The peers with these addresses and in these networks.
     #[must_use]
     pub fn new(
         addresses: impl IntoIterator<Item = IpAddr>,
@@ -109,7 +106,6 @@ impl Peers {
 pub enum SourceRestriction {
     /// They share a small allowance, of which those have something that have sent little.
     Slowed,
-    /// Nothing is taken from them.
     Banned,
 }
 
@@ -128,11 +124,8 @@ enum Kind {
     /// Continues or ends something. A call that was admitted must be able to end, even if its
     /// source tries to start too many others.
     Onward,
-    /// Starts a call.
     Invite,
-    /// Registers a phone.
     Register,
-    /// Any other request.
     Other,
     /// The beginning of a connection over TLS.
     Handshake,
@@ -140,7 +133,6 @@ enum Kind {
     Junk,
 }
 
-/// Kinds of messages.
 const KINDS: usize = Kind::Junk as usize + 1;
 
 /// A complete SIP message is never shorter: it has a start line and six mandatory headers.
@@ -310,12 +302,10 @@ impl FloodGuard {
             .any(|network| network.contains(ip))
     }
 
-    /// Replaces the trunks and fixed devices.
     pub(super) fn set_peers(&self, peers: Peers) {
         self.tables.lock().peers = peers;
     }
 
-    /// Replaces the sources and networks that are held back.
     pub(super) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
         let all = held.into_iter();
         let (sources, networks): (Vec<_>, Vec<_>) = all.partition(|(own, _)| own.is_one_source());

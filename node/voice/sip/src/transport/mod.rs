@@ -47,7 +47,6 @@ use tokio_rustls::TlsAcceptor;
 /// The path between one of our addresses and a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Flow {
-    /// Transport protocol.
     pub protocol: Protocol,
     /// Our service address and the port it listens on.
     pub local: SocketAddr,
@@ -70,7 +69,6 @@ impl Flow {
         }
     }
 
-    /// A UDP flow.
     #[must_use]
     pub fn udp(local: SocketAddr, remote: SocketAddr) -> Self {
         Self::new(Protocol::Udp, local, remote)
@@ -87,23 +85,17 @@ impl Flow {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BindError {
-    /// The address is bound here already.
     #[error("{0} is already bound")]
     AlreadyBound(IpAddr),
-    /// The operating system refused.
     #[error("cannot bind {protocol} {address}: {source}")]
     System {
-        /// The protocol, as a Via names it.
         protocol: &'static str,
-        /// The address that could not be bound.
         address: SocketAddr,
-        /// The system's reason.
         source: std::io::Error,
     },
 }
 
 impl BindError {
-    /// True when the machine does not have the address.
     #[must_use]
     pub fn is_address_unavailable(&self) -> bool {
         let Self::System { source, .. } = self else {
@@ -112,7 +104,6 @@ impl BindError {
         source.kind() == std::io::ErrorKind::AddrNotAvailable
     }
 
-    /// True when another program has the port.
     #[must_use]
     pub fn is_in_use(&self) -> bool {
         let Self::System { source, .. } = self else {
@@ -125,7 +116,6 @@ impl BindError {
 /// The socket addresses that were bound. They differ from those asked for only when a port was 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BoundAddresses {
-    /// UDP address.
     pub udp: SocketAddr,
     /// TCP address, when asked for.
     pub tcp: Option<SocketAddr>,
@@ -137,7 +127,6 @@ pub struct BoundAddresses {
     pub wss: Option<SocketAddr>,
 }
 
-/// Result of sending a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SendStatus {
     /// The message was sent or queued.
@@ -192,7 +181,6 @@ struct Address {
     since: Instant,
 }
 
-/// The sockets of one endpoint.
 pub(crate) struct Transport {
     addresses: Mutex<HashMap<IpAddr, Address>>,
     sockets: RwLock<HashMap<SocketAddr, Arc<udp::Udp>>>,
@@ -407,7 +395,6 @@ impl Transport {
         self.guard.set_peers(peers);
     }
 
-    /// Replaces the sources that are held back.
     pub(crate) fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
         self.guard.set_bans(held);
     }

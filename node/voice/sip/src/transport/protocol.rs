@@ -85,7 +85,6 @@ pub struct Ports {
 }
 
 impl Ports {
-    /// The port of this protocol.
     #[must_use]
     pub fn port(&self, protocol: Protocol) -> Option<u16> {
         match protocol {

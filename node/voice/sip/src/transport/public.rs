@@ -8,7 +8,6 @@ use std::net::{IpAddr, SocketAddr};
 /// The address of the router as the world sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublicAddress {
-    /// The address.
     pub address: IpAddr,
     /// Networks whose hosts reach our own addresses.
     pub inside: Vec<Network>,

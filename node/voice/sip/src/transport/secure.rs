@@ -247,7 +247,6 @@ impl ServerCertVerifier for Known {
     strowger_types::tls_signature_checks!();
 }
 
-/// Connects over TLS, or says why the handshake failed.
 pub(super) async fn connect_tls(
     server: TlsServer,
     stream: TcpStream,

@@ -30,14 +30,12 @@ use tokio::task::JoinHandle;
 /// How often a port is tried again that another program has.
 const LISTEN_AGAIN: Duration = Duration::from_millis(250);
 
-/// The connections of one endpoint.
 pub(super) struct Connections {
     table: Mutex<ConnectionTable>,
     handshakes: HandshakeLimiter,
 }
 
 impl Connections {
-    /// A table with room for this many connections.
     pub(super) fn new(places: usize) -> Self {
         Self {
             table: Mutex::new(ConnectionTable::new(places)),

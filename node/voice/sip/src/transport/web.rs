@@ -33,7 +33,6 @@ const PROTOCOLS: &str = "Sec-WebSocket-Protocol";
 /// Bytes read at once from a connection.
 const READ_BYTES: usize = 8_192;
 
-/// Serves a connection on which WebSocket is still to be agreed on.
 pub(super) async fn serve_websocket<S>(
     transport: Arc<Transport>,
     receiver: Arc<dyn TransportHandler>,

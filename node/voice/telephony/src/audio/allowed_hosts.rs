@@ -13,7 +13,6 @@ use strowger_media::AllowedHosts;
 use strowger_model::call::{Caller, LegRole, LegTarget};
 use strowger_model::site::Site;
 
-/// How the far end of a leg is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FarEndTrust {
     /// By a digest answer, to this request or to its registration.
@@ -22,7 +21,6 @@ pub enum FarEndTrust {
     Trunk,
     /// By the source address of a fixed device.
     Device,
-    /// Not at all.
     Nothing,
 }
 
@@ -37,12 +35,10 @@ pub enum ReturnRoutability {
     Confirmed,
 }
 
-/// The far end of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FarEnd {
     /// The host that signals the leg.
     pub host: IpAddr,
-    /// How it is known.
     pub proof: FarEndTrust,
     /// Whether it has shown that it receives our messages.
     pub contact: ReturnRoutability,
@@ -62,7 +58,6 @@ impl FarEnd {
         sequence_start: None,
     };
 
-    /// A caller who signals from `host`.
     pub fn for_caller(site: &Site, from: &Caller, host: IpAddr) -> Self {
         let fixed = |extension| {
             let spec = site.extensions.get(extension);

@@ -13,10 +13,8 @@ use super::playback::leg_key;
 use super::session::Offer;
 use crate::Shared;
 
-/// The terms of a session.
 #[derive(Clone, Debug)]
 pub struct MediaPolicy {
-    /// The call of the leg.
     pub call: CallId,
     /// The service address whose ports it has.
     pub address: IpAddr,
@@ -26,9 +24,7 @@ pub struct MediaPolicy {
     pub codecs: Vec<Codec>,
     /// All that may be agreed without such a wish.
     pub usual: &'static [Codec],
-    /// How keys travel.
     pub keys: TrunkDtmfMode,
-    /// How much the sound has to be encrypted.
     pub secure: EncryptionPolicy,
 }
 
@@ -56,7 +52,6 @@ impl MediaPolicy {
         }
     }
 
-    /// A leg with these terms, as the RTP engine opens it.
     pub fn new_leg(&self, leg: LegId) -> NewLeg {
         let (key, call) = (leg_key(leg), Some(self.call.0));
         NewLeg { key, call }

@@ -214,7 +214,6 @@ fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
     seen
 }
 
-/// Looks for talks without sound, for ever.
 pub async fn run(shared: Arc<Shared>) {
     let (mut soundless, mut carriers) = (Soundless::default(), Carriers::default());
     loop {

@@ -92,7 +92,6 @@ fn is_exempt(shared: &Shared, terms: &MediaPolicy) -> bool {
     })
 }
 
-/// Keeps the alarm up to date.
 pub async fn run(shared: Arc<Shared>) {
     let mut refused = None;
     loop {

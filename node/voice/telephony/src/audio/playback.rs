@@ -19,15 +19,12 @@ use crate::legs::dtmf::{self, DtmfPress};
 use crate::legs::{LegEntry, on_media_received, rtp_sequence, srtp};
 use crate::signalling::late_notice;
 
-/// How often missing music is looked for.
 const MISSING_LOOK: Duration = Duration::from_secs(1);
 
-/// The key of a leg in the RTP engine.
 pub fn leg_key(leg: LegId) -> LegKey {
     LegKey(u128::from(leg.0))
 }
 
-/// The tone zone of the site that a leg's call belongs to.
 pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
     let call = shared.legs.call_of(leg);
     let state = shared.state.read();
@@ -209,7 +206,6 @@ fn amd_ended(shared: &Shared, leg: LegKey, result: strowger_media::amd::AmdResul
     }
 }
 
-/// Something that a leg hears has been played to its end.
 fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
     let Some(id) = leg_of(leg) else { return };
     match shared.legs.finish_play(id, token) {
@@ -229,7 +225,6 @@ pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
     })
 }
 
-/// Tells a call that something was played to its end.
 pub fn report_played(shared: &Shared, call: strowger_model::ids::CallId, leg: LegId, audio: Audio) {
     if let Some(call_registry) = shared.call_registry() {
         call_registry.send_leg_event(call, leg, LegEvent::Played(audio));

@@ -62,7 +62,6 @@ const SCORE_BAD: u16 = 360;
 /// The kinds of far ends whose scores are counted apart.
 const KINDS: [&str; 2] = ["extension", "trunk"];
 
-/// The sound of one leg of this node.
 #[derive(Debug, Default)]
 pub struct LegAudioMonitor {
     from: QualityAccumulator,
@@ -173,13 +172,11 @@ impl LegAudioMonitor {
         self.hears_nothing = false;
     }
 
-    /// Nothing has come from the far end for a while.
     pub fn on_rtp_stopped(&mut self, quiet: Duration, packets_before: u64, now: Instant) {
         self.quiet_since = Some(now.checked_sub(quiet).unwrap_or(now));
         self.has_spoken |= packets_before > 0;
     }
 
-    /// Something comes from it again.
     pub fn on_rtp_resumed(&mut self, now: Instant) {
         self.makes_pauses |= self.missed_since.is_some();
         self.is_missed_no_more(now);
@@ -192,7 +189,6 @@ impl LegAudioMonitor {
         self.is_quiet() || self.missed_since.is_some() || self.hears_nothing
     }
 
-    /// True while nothing comes from the far end.
     pub fn is_quiet(&self) -> bool {
         self.quiet_since.is_some()
     }
@@ -321,16 +317,12 @@ fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ToldSound")]
 pub struct PeerQualityReport {
-    /// The leg.
     pub leg: LegId,
-    /// How it sounds.
     pub quality: LiveQuality,
 }
 
-/// A talk with sound in one direction only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OneWayAudio {
-    /// The call.
     pub call: CallId,
     /// The leg from which nothing comes; `None` if the sound is lost on its way to the other one.
     pub silent: Option<LegId>,
@@ -377,7 +369,6 @@ impl AudioQualityTracker {
         std::array::from_fn(|kind| (KINDS[kind], scores[kind]))
     }
 
-    /// Talks of this node with sound in one direction only.
     pub fn one_way_calls(&self) -> u64 {
         u64::try_from(self.counts.lock().one_way).unwrap_or(u64::MAX)
     }
@@ -408,7 +399,6 @@ impl AudioQualityTracker {
         counts.one_way == 0 && counts.minute.is_empty() && !counts.has_phone_alarm
     }
 
-    /// Takes in what another node tells of its legs.
     pub fn merge_peer_reports(&self, legs: Vec<PeerQualityReport>, now: Instant) {
         let mut known = self.elsewhere.lock();
         for one in legs {
@@ -438,7 +428,6 @@ pub fn live_qualities(shared: &Shared) -> HashMap<LegId, LiveQuality> {
     all
 }
 
-/// The engine tells the counts of a leg.
 pub fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
     let measure = |entry: &mut LegEntry| {
         if entry.has_fax() == Some(true) {

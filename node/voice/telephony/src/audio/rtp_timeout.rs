@@ -129,7 +129,6 @@ enum Heard {
     Packets(u64),
     /// The engine is too busy to say.
     Unknown,
-    /// The leg has ended.
     Over,
 }
 
@@ -144,7 +143,6 @@ enum Manner {
     Unknown,
 }
 
-/// The next step for a silent leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     /// Repeat our answer.
@@ -271,7 +269,6 @@ impl RtpTimeouts {
         }
     }
 
-    /// A far end has answered our question whether it is there.
     pub fn on_probe_answered(&self, leg: LegId, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg)
             && since.asked_at.take().is_some()
@@ -382,7 +379,6 @@ impl RtpTimeouts {
     }
 }
 
-/// Notes that no audio arrives from a leg any more.
 pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
     let now = Instant::now();
     let heard = (packets, Manner::of(shared, leg, packets));

@@ -24,7 +24,6 @@ use super::media_policy::{self, MediaPolicy};
 use super::playback::leg_key;
 use super::srtp_policy;
 
-/// A caller's SDP offer.
 #[derive(Clone, Debug, Default)]
 pub struct Offer {
     /// The SDP; `None` when the INVITE has none and we make the offer.
@@ -117,7 +116,6 @@ pub struct MediaSession {
 
 /// The last SDP of both sides of a session that is to be resumed.
 pub struct StoredSdp<'a> {
-    /// Our last SDP.
     pub ours: &'a str,
     /// The far end's last SDP; `None` while it is awaited.
     pub theirs: Option<&'a str>,
@@ -125,11 +123,9 @@ pub struct StoredSdp<'a> {
     pub role: Role,
 }
 
-/// Why a leg has no audio.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionError {
-    /// No port or socket could be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The two SDPs do not fit together.
@@ -343,7 +339,6 @@ impl MediaSession {
         (ours, self.theirs.clone())
     }
 
-    /// Our offer.
     pub fn offer(&mut self) -> String {
         let text = sdp::offer(&self.local);
         self.local.previous = Some(text.clone());
@@ -378,7 +373,6 @@ impl MediaSession {
         Ok(text)
     }
 
-    /// Takes the far end's answer to our offer.
     pub fn accept_answer(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
         let answered = sdp::accept_answer(answer, &self.local)?;
         self.theirs = Some(answer.to_owned());
@@ -499,7 +493,6 @@ impl MediaSession {
         text
     }
 
-    /// Takes the far end's answer to what we have proposed.
     pub fn accept_proposal_answer(
         &mut self,
         engine: &Engine,
@@ -537,7 +530,6 @@ impl MediaSession {
         latest?.fax.as_ref()
     }
 
-    /// How keys travel.
     pub fn dtmf_mode(&self) -> TrunkDtmfMode {
         let agreed = self.agreed.as_ref();
         agreed.map_or(self.keys, |agreed| self.keys_with(agreed))
@@ -570,7 +562,6 @@ impl MediaSession {
         self.local.codecs.clone()
     }
 
-    /// Those of these codecs that the far end may have.
     pub fn filter_allowed_codecs(&self, codecs: &[Codec]) -> Vec<Codec> {
         let fits = |codec: &Codec| self.accepted.contains(codec);
         codecs.iter().copied().filter(fits).collect()

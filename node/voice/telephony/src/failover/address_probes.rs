@@ -29,7 +29,6 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// So many silences in a row raise the alarm. The addresses of a dead node have moved long before.
 const SILENCES: u32 = 3;
 
-/// A service address at its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Held {
     address: IpAddr,
@@ -65,7 +64,6 @@ impl Silences {
     }
 }
 
-/// Asks, and raises and ends the alarms, for ever.
 pub async fn run(shared: Arc<Shared>) {
     let (mut silences, mut raised) = (Silences::default(), Vec::new());
     let port = shared.ports.udp;

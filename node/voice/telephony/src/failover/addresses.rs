@@ -41,7 +41,6 @@ use crate::{Shared, SipPorts, legs};
 const RETRY: Duration = Duration::from_millis(50);
 /// How often the addresses are checked without a wake-up.
 const LOOK: Duration = RENEWAL;
-/// How long one report may take.
 const PROPOSE: Duration = Duration::from_secs(1);
 /// Some troubles with an address usually pass by themselves. After this time the address is
 /// given up.
@@ -54,7 +53,6 @@ const SETTLED: Duration = Duration::from_secs(10);
 /// serves it.
 const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 
-/// Watches for other machines that claim a service address.
 pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
     shared
         .interfaces
@@ -288,7 +286,6 @@ async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     info!(%address, "service address released");
 }
 
-/// Why an address could not be taken.
 struct Trouble {
     bar: AddressBarReason,
     /// The system's own error text.

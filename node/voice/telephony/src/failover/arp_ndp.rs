@@ -7,15 +7,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use socket2::SockFilter;
 
-/// The hardware address of a machine.
 pub(crate) type Mac = [u8; 6];
 
 /// The machine and the IP address that it claims.
 pub(crate) type AddressClaim = (Mac, IpAddr);
 
-/// EtherType of ARP.
 pub(crate) const ARP: u16 = 0x0806;
-/// EtherType of IPv6.
 pub(crate) const IPV6: u16 = 0x86dd;
 /// Longer than every frame that is of interest here.
 pub(crate) const FRAME_MAX: usize = 128;

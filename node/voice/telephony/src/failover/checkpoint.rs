@@ -30,14 +30,12 @@ const INVITE_MAX: usize = 4_096;
 /// browser proves where its sound comes from (RFC 8839).
 const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 
-/// The caller's INVITE.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename = "KeptInvite")]
 pub struct StoredInvite {
     /// The message as it arrived, without the proof that the caller knows a password.
     #[serde(with = "strowger_model::encoding::bytes")]
     pub raw: Vec<u8>,
-    /// The path it arrived on.
     pub flow: Flow,
     /// The epoch in the To tag that we gave it.
     pub epoch: u32,
@@ -48,9 +46,7 @@ pub struct StoredInvite {
 /// The part of a leg's row from which its next owner resumes it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Checkpoint {
-    /// A caller's INVITE.
     Invite(StoredInvite),
-    /// An established dialog.
     Dialog(Box<Dialog>),
 }
 
@@ -69,7 +65,6 @@ pub struct SrtpCheckpoint {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename = "WithKeys")]
 pub struct KeyedCheckpoint {
-    /// The checkpoint.
     checkpoint: Checkpoint,
     /// How far the encrypted streams of the far end had counted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -82,10 +77,8 @@ pub struct KeyedCheckpoint {
     quadrant: u8,
 }
 
-/// Keys of both sides.
 #[derive(Serialize, Deserialize)]
 struct KeptKeys {
-    /// The name of their suite.
     suite: String,
     /// For the packets that we send: the key with the salt behind it.
     ours: Vec<u8>,
@@ -139,7 +132,6 @@ impl StoredInvite {
         }
     }
 
-    /// The token of its leg.
     pub fn token(&self, leg: LegId) -> LegToken {
         LegToken {
             index: leg.index(),
@@ -165,7 +157,6 @@ impl Checkpoint {
         Some(checkpoint)
     }
 
-    /// The same, with the leg's encryption.
     pub fn decode_with_srtp(bytes: &[u8], vault: &Vault) -> Option<(Self, SrtpCheckpoint)> {
         let Some(plain) = vault.open_checkpoint(bytes) else {
             return Some((encoding::decode(bytes).ok()?, SrtpCheckpoint::default()));
@@ -208,7 +199,6 @@ impl Checkpoint {
         }
     }
 
-    /// The path to the far end.
     pub fn flow(&self) -> Flow {
         match self {
             Self::Invite(kept) => kept.flow,
@@ -216,7 +206,6 @@ impl Checkpoint {
         }
     }
 
-    /// Our last SDP.
     pub fn local_sdp(&self) -> Option<&str> {
         match self {
             Self::Invite(kept) => kept.answer.as_deref(),

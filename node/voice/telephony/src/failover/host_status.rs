@@ -30,7 +30,6 @@ const LOOK_IN_PEACE: Duration = Duration::from_millis(500);
 const PLENTY: u64 = 16 << 30;
 /// How often the networks and the note about backups are read.
 const REST_LOOK: Duration = Duration::from_secs(2);
-/// How long one report may take.
 const PROPOSE: Duration = Duration::from_secs(1);
 
 impl Shared {
@@ -69,7 +68,6 @@ fn tell(shared: &Shared, disk: DiskStatus) {
     }
 }
 
-/// Reports every change, for ever.
 pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     let (mut networks, mut backups) = (Vec::new(), BackupStatus::default());
     let mut rest_read: Option<Instant> = None;

@@ -50,7 +50,6 @@ use super::netlink::Netlink;
 /// How long the kernel keeps an address that its holder does not renew, in seconds. It is
 /// renewed every [`RENEWAL`]; the difference is a reserve for a busy machine.
 const LIFETIME_S: u32 = 5;
-/// Between two renewals.
 pub const RENEWAL: Duration = Duration::from_secs(1);
 /// When a new address is announced. The later announcements are for neighbours that have
 /// meanwhile heard the last holder's machine, which may answer for the address until its
@@ -65,7 +64,6 @@ const ANNOUNCED: [Duration; 5] = [
 /// How often the network is asked whether another machine has an address of this one.
 pub const QUESTIONS: Duration = Duration::from_secs(10);
 
-/// Why an address cannot be had.
 #[derive(Debug, thiserror::Error)]
 pub enum AddAddressError {
     /// No interface that is up reaches its network.
@@ -88,12 +86,7 @@ pub enum AddAddressError {
     NoRights(&'static str),
     /// The interfaces cannot be read or changed.
     #[error("{what}: {why}")]
-    Refused {
-        /// The operation that failed.
-        what: &'static str,
-        /// The error of the kernel.
-        why: String,
-    },
+    Refused { what: &'static str, why: String },
 }
 
 impl AddAddressError {
@@ -127,7 +120,6 @@ impl AddAddressError {
     }
 }
 
-/// The interface of an address.
 #[derive(Clone, Copy, Debug)]
 struct Nic {
     index: u32,
@@ -307,7 +299,6 @@ impl Interfaces {
         self.remove(address, nic).await;
     }
 
-    /// Removes all of them.
     pub async fn remove_all(&self) {
         let all = std::mem::take(&mut *self.lifted.lock());
         for (address, nic) in all {
@@ -315,7 +306,6 @@ impl Interfaces {
         }
     }
 
-    /// The addresses that this process has put on interfaces.
     pub fn added_addresses(&self) -> Vec<IpAddr> {
         self.lifted.lock().keys().copied().collect()
     }
@@ -504,13 +494,11 @@ fn is_own(mac: Mac) -> bool {
     })
 }
 
-/// True when an interface of this machine has the address.
 pub fn is_local_address(address: IpAddr) -> bool {
     let mut interfaces = getifaddrs().into_iter().flatten();
     interfaces.any(|one| network_of(&one).is_some_and(|network| network.addr() == address))
 }
 
-/// True for a source that is this machine itself.
 pub fn is_this_machine(source: IpAddr) -> bool {
     let source = source.to_canonical();
     source.is_loopback() || is_local_address(source)

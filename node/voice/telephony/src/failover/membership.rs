@@ -82,7 +82,6 @@ impl Membership for Member {
     }
 }
 
-/// Starts the tasks of the duties.
 pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
     let cluster_duties = ClusterJobs {
         witness,

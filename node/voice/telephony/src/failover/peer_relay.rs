@@ -26,41 +26,28 @@ use crate::audio::quality::PeerQualityReport;
 /// First byte of every message of telephony between nodes.
 pub const MARK: u8 = b'S';
 
-/// A request from one node to another.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Forward")]
 pub enum PeerRelayMessage {
     /// Take this message in for one of your legs.
     TakeIn {
-        /// The leg.
         token: LegToken,
-        /// The way it came.
         flow: Flow,
         /// The message as received.
         raw: Vec<u8>,
     },
     /// Send this message from an address that you hold.
-    Send {
-        /// The way it goes.
-        flow: Flow,
-        /// The message.
-        bytes: Vec<u8>,
-    },
+    Send { flow: Flow, bytes: Vec<u8> },
     /// Take in the INVITE of a new call: it came to an address that you hold now.
     Admit {
-        /// The way it came.
         flow: Flow,
         /// The message as received.
         raw: Vec<u8>,
     },
     /// So sound these legs of mine.
-    Sound {
-        /// The legs, each with how it sounds.
-        legs: Vec<PeerQualityReport>,
-    },
+    Sound { legs: Vec<PeerQualityReport> },
 }
 
-/// The leg a token names.
 pub fn leg_of(token: LegToken) -> LegId {
     LegId::from_parts(token.index, token.n)
 }

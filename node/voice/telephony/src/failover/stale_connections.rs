@@ -37,12 +37,9 @@ const SENT_AFTER: [Duration; 3] = [
 const CONVERGED_AFTER: Duration = Duration::from_millis(250);
 /// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
 const BURST: usize = 20;
-/// The pause between two bursts.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Length of a TCP header without options, in bytes.
 const HEADER: usize = 20;
-/// The IP protocol number of TCP.
 const TCP: u8 = 6;
 /// The instruction of a socket filter that returns a constant: how many bytes of a packet are kept.
 const BPF_RET_K: u16 = 0x06;

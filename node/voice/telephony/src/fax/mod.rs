@@ -25,7 +25,6 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Characters of a T.30 station ID.
 const STATION_ID_MAX: usize = 20;
 
-/// A fax to send or receive.
 pub(crate) struct FaxTransfer {
     call: CallId,
     tenant: TenantId,

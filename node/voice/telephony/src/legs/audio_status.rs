@@ -123,7 +123,6 @@ impl LegTable {
         one_way.collect()
     }
 
-    /// How each leg sounds of which that is known.
     pub fn live_qualities(&self, now: Instant) -> HashMap<LegId, LiveQuality> {
         let legs = self.legs.lock();
         let known = legs.iter();

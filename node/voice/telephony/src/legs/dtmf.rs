@@ -33,12 +33,9 @@ const SENT_TWICE: Duration = Duration::from_secs(2);
 /// Presses that are remembered for this. Nobody presses more keys within that time.
 const REMEMBERED: usize = 32;
 
-/// A key press.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DtmfPress {
-    /// The key.
     pub digit: Digit,
-    /// How long it was held, in ms.
     pub ms: u32,
 }
 
@@ -185,7 +182,6 @@ pub fn on_inband_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     take(shared, leg, one);
 }
 
-/// Takes in a press that has come in an INFO.
 pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     on_media_received(shared, leg);
     let one = Waiting {

@@ -25,7 +25,6 @@ use crate::signalling::late_notice;
 use crate::signalling::leg_events::QueuedLegEvent;
 use crate::trunk::{missing_ack, rejections, responses};
 
-/// Takes in the events of SIP legs, for ever.
 pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver<QueuedLegEvent>>) {
     while let Some(report) = reports.recv().await {
         know_sip(&shared, report.leg, report.token);

@@ -46,7 +46,6 @@ pub(super) struct FaxNegotiation {
     terminal: Option<terminal::FaxTerminal>,
 }
 
-/// The reason for an offer of ours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FaxOfferReason {
     /// The far end of this leg asks for T.38.

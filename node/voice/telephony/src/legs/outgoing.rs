@@ -45,7 +45,6 @@ const RUNG_LOOK: Duration = Duration::from_millis(10);
 /// What selects the source address of a request: its call's anchor, and its trunk.
 type Origin<'a> = (IpAddr, Option<&'a TenantKey<TrunkName>>);
 
-/// The path on which a phone registered, in the form that the SIP crate uses.
 pub(crate) fn to_sip_flow(flow: &FlowRef) -> Flow {
     Flow {
         protocol: transports::protocol_of(flow.transport),
@@ -153,7 +152,6 @@ fn further_ports(
 }
 
 impl NodeLegs {
-    /// How much a leg needs its ports, by the call it belongs to.
     pub(super) fn port_priority(&self, leg: LegId) -> PortPriority {
         let call = self.shared.legs.call_of(leg);
         let state = self.shared.state.read();
@@ -583,7 +581,6 @@ pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEve
     }
 }
 
-/// The cause of a leg whose far end could not be connected to.
 pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
     let call = shared.legs.call_of(leg);
     let state = shared.state.read();
@@ -610,7 +607,6 @@ pub(crate) fn flows_to(
     remotes.into_iter().filter_map(flow).collect()
 }
 
-/// A new path from a service address to a far end.
 fn new_flow(protocol: Protocol, from: IpAddr, to: SocketAddr, ports: SipPorts) -> Flow {
     Flow::new(protocol, SocketAddr::new(from, ports.port(protocol)), to)
 }

@@ -21,7 +21,6 @@ use super::{
 use crate::audio::playback::{self, leg_key, system_prompt};
 use crate::streams::bot;
 
-/// Length of the tone that confirms a feature code, in ms.
 const CONFIRMATION_MS: u32 = 600;
 /// If the end of a sound has not been reported this long after it was due, it never will be.
 /// Then the call is told, since it would wait for ever.
@@ -93,7 +92,6 @@ impl LegEntry {
 }
 
 impl NodeLegs {
-    /// Notes that a leg hears something else from now on.
     pub(super) fn on_audio_changed(&self, leg: LegId, audio: &Audio) {
         self.shared.legs.with_entry(leg, |entry| {
             entry.playing = None;
@@ -105,7 +103,6 @@ impl NodeLegs {
         });
     }
 
-    /// Lets a leg hear something else.
     pub(super) fn change_audio(&self, leg: LegId, audio: &Audio) {
         let key = leg_key(leg);
         let engine = &self.shared.engine;

@@ -51,7 +51,6 @@ impl Prewarm {
 pub(super) struct PrewarmedCall {
     /// Its row as it would be then.
     pub(super) call: CallRow,
-    /// Its two legs.
     pub(super) talk: [LegId; 2],
     /// Those of them that could be opened.
     pub(super) legs: Vec<(LegId, ResumedLeg)>,

@@ -74,7 +74,6 @@ impl NodeLegs {
         channels
     }
 
-    /// Records them no more.
     pub(super) fn close_recorder(&self, tape: &RecordedLegs) {
         let key = writer::recording_key(tape.recording, tape.epoch);
         self.shared.recorder.stop(key);

@@ -35,7 +35,6 @@ const REDIAL_EPOCHS: u32 = 1 << 31;
 /// Queued requests in the old dialog. The SIP stack times out any that are dropped.
 const OLD_REQUESTS_MAX: usize = 8;
 
-/// The state of a leg that is being recovered.
 #[derive(Clone, Default)]
 pub(super) struct Recovery {
     /// The Replaces header of the current INVITE.
@@ -56,7 +55,6 @@ impl Recovery {
     }
 }
 
-/// How a dialog was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
     /// The phone is reachable, but rejected the re-INVITE.

@@ -62,7 +62,6 @@ impl LegTable {
     }
 }
 
-/// Gives such legs another way, for ever.
 pub async fn watch_relayed_legs(shared: Arc<Shared>) {
     let node = NodeLegs::new(Arc::clone(&shared));
     let (mut attempts, mut every) = (ProbeSchedule::default(), beat::aligned_interval(LOOK));

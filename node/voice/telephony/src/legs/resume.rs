@@ -54,11 +54,9 @@ const TELL_AGAIN: Duration = Duration::from_secs(1);
 /// there: its BYE may have been lost with the old owner.
 const UNHEARD_MAX: Duration = Duration::from_secs(3);
 
-/// Why a leg was not resumed.
 pub(super) enum ResumeError {
     /// Its address or ports are still held by its old owner.
     Occupied,
-    /// The checkpoint cannot be used, and why.
     Unusable(String),
 }
 
@@ -200,7 +198,6 @@ impl NodeLegs {
         true
     }
 
-    /// Resumes a leg from its checkpoint.
     fn try_resume(&self, call: &CallRow, leg: LegId, patient: bool) -> Result<(), ResumeError> {
         let when = if patient {
             ResumeTiming::Patiently

@@ -26,7 +26,6 @@ use crate::registrar::bindings;
 /// moves, so that a flapping phone cannot fill the log.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// What a leg needs in order to follow its phone.
 #[derive(Default)]
 pub(super) struct Roaming {
     registration: Option<Registration>,

@@ -35,7 +35,6 @@ const LOOK: Duration = Duration::from_secs(2);
 /// Alarms about single calls at once. A node may report only some alarms, and others matter more.
 const TOLD: usize = 8;
 
-/// The encryption of one leg.
 #[derive(Debug, Default)]
 pub(super) struct LegSrtpState {
     /// How the sound travels, as the call was told last.
@@ -107,7 +106,6 @@ impl LegEntry {
         self.secured.news(is_secure)
     }
 
-    /// True if nothing of it may go in the clear.
     pub(super) fn must_be_encrypted(&self) -> bool {
         let session = self.session.as_ref();
         session.is_some_and(MediaSession::must_be_encrypted)
@@ -171,7 +169,6 @@ pub(crate) fn on_dtls_keys(shared: &Shared, leg: LegId, keys: SrtpKeys) {
     }
 }
 
-/// The engine tells the counts of a leg.
 pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
     if stats.forged_dropped > 0 {
         let measure = |entry: &mut LegEntry| entry.secured.measure(stats);

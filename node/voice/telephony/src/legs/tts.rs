@@ -50,7 +50,6 @@ impl NodeLegs {
     }
 }
 
-/// The site to which the call of a leg belongs.
 fn site_of(shared: &Shared, leg: LegId) -> Arc<Site> {
     let call = shared.legs.call_of(leg);
     let state = shared.state.read();

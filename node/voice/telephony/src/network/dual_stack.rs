@@ -11,14 +11,11 @@ use crate::Shared;
 /// The families of the hosts that we reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IpFamilies {
-    /// IPv4.
     pub four: bool,
-    /// IPv6.
     pub six: bool,
 }
 
 impl IpFamilies {
-    /// True if this host is of one of them.
     pub fn contains(self, host: IpAddr) -> bool {
         match host.to_canonical() {
             IpAddr::V4(_) => self.four,

@@ -21,7 +21,6 @@ use crate::{Shared, SipPorts};
 /// By how much the port outside for TLS is higher than that for UDP and TCP.
 const TLS_ABOVE: u16 = 100;
 
-/// The public address of the site in force, if there is one.
 pub fn public_address(state: &State, ports: SipPorts) -> Option<PublicAddress> {
     let mut sites = state.sites.values();
     sites.find_map(|row| of_site(&row.site, ports))

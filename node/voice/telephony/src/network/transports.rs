@@ -8,22 +8,16 @@ use strowger_sip::transport::{Ports, Protocol};
 /// The SIP ports of the node file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SipPorts {
-    /// UDP port.
     pub udp: u16,
-    /// TCP port.
     pub tcp: u16,
-    /// Port for TLS.
     pub tls: u16,
-    /// Port for WebSocket in the clear.
     pub ws: u16,
-    /// Port for WebSocket over TLS.
     pub wss: u16,
     /// True if WebSocket in the clear is served at every address, not only on loopback.
     pub ws_open: bool,
 }
 
 impl Default for SipPorts {
-    /// The usual ones.
     fn default() -> Self {
         Self {
             udp: 5_060,
@@ -49,7 +43,6 @@ impl SipPorts {
         }
     }
 
-    /// The port for this protocol.
     pub fn port(&self, protocol: Protocol) -> u16 {
         match protocol {
             Protocol::Udp => self.udp,
@@ -60,7 +53,6 @@ impl SipPorts {
         }
     }
 
-    /// True for the port of any protocol.
     pub fn contains(&self, port: u16) -> bool {
         [self.udp, self.tcp, self.tls, self.ws, self.wss].contains(&port)
     }

@@ -290,7 +290,6 @@ struct Look<'l> {
     state: &'l State,
     watched: &'l TenantKey<Extension>,
     activity: ExtensionActivity,
-    /// This node.
     node: NodeId,
 }
 

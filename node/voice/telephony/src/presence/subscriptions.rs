@@ -42,7 +42,6 @@ const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds {
     ..BOUNDS
 };
 
-/// Serves one SUBSCRIBE.
 pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
     let response = answer(&shared, &request).await;
     request.respond(&response);
@@ -180,7 +179,6 @@ const NO_LEG: LegToken = LegToken {
     epoch: 0,
 };
 
-/// The dialog with the phone of a subscription.
 pub(crate) fn dialog_of(row: &SubscriptionRow) -> Option<Dialog> {
     encoding::decode(&row.dialog).ok()
 }

@@ -161,7 +161,6 @@ fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) ->
     place
 }
 
-/// The registrations of an extension.
 fn bindings<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
     let row = state.registrations.get(phone);
     row.map_or(&[], |row| &row.bindings)

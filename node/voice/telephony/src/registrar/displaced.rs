@@ -45,7 +45,6 @@ struct Ended {
 #[derive(Default)]
 pub struct DisplacedRegistrations(Mutex<BTreeMap<TenantKey<Extension>, Ended>>);
 
-/// The sender of a REGISTER.
 #[derive(Clone, Copy)]
 pub(crate) struct RegisterSender<'r> {
     pub host: IpAddr,
@@ -153,7 +152,6 @@ fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
     );
 }
 
-/// The phones that are registered at an extension.
 pub(crate) fn extension_bindings(state: &State, extension: &TenantKey<Extension>) -> Vec<Binding> {
     let row = state.registrations.get(extension);
     row.map(|row| row.bindings.clone()).unwrap_or_default()

@@ -46,7 +46,6 @@ struct Tried {
 /// Logins from the same phone with names that the site has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Others {
-    /// There was none.
     Absent,
     /// One has succeeded since: somebody has probably corrected the name.
     Followed,

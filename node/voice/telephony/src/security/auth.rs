@@ -37,11 +37,9 @@ use crate::trunk::{carrier, tls};
 /// Phones show this if they have to use encrypted signalling and do not.
 pub const NOT_SECURE: &str = "Encryption required: use TLS";
 
-/// The sender of a request, as far as it is known.
 pub enum SenderIdentity {
     /// The request goes on with this caller.
     Known(Caller),
-    /// The sender must answer a challenge first.
     Challenge {
         /// The sender answered correctly, but the nonce was too old.
         stale: bool,
@@ -284,7 +282,6 @@ fn asks(shared: &Shared, source: IpAddr) {
     }
 }
 
-/// A sender who has proved a password.
 pub struct AuthenticatedSender {
     /// The extension that the account is for.
     pub extension: Extension,

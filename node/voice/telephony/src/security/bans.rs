@@ -29,7 +29,6 @@ const TELL: Duration = Duration::from_millis(500);
 /// How long a command may take. A source that goes on is noticed again.
 const PROPOSE: Duration = Duration::from_secs(1);
 
-/// Sources that this node watches.
 pub struct BanTracker {
     hasher: RandomState,
     watched: Mutex<Watched>,

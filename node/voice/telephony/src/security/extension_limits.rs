@@ -24,12 +24,9 @@ use strowger_platform::rate_limit::{Buckets, source_of};
 
 use crate::limits;
 
-/// Kinds of requests that have an allowance each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RateLimitedRequest {
-    /// An ordinary call.
     Call,
-    /// A call to an emergency service.
     EmergencyCall,
     /// A registration, or a change of one.
     Registration,
@@ -75,7 +72,6 @@ enum Device {
     Trunk(TenantKey<TrunkName>),
 }
 
-/// The extensions of this node's callers.
 pub struct ExtensionLimits {
     calls: Mutex<Allowance>,
     emergency_calls: Mutex<Allowance>,

@@ -30,18 +30,14 @@ use crate::limits;
 /// How long the commit of a summary may take. The next summary follows soon.
 const PROPOSE: Duration = Duration::from_secs(1);
 
-/// A login that is tried.
 #[derive(Clone, Copy, Debug)]
 pub struct SipLoginAttempt<'a> {
-    /// Where it comes from.
     pub source: IpAddr,
-    /// The name of the account.
     pub account: &'a str,
     /// A phone of this account is registered from there, with the same port or contact.
     pub is_at_home: bool,
 }
 
-/// Failed logins at this node.
 pub struct SipLoginThrottle {
     failed: AtomicU64,
     hasher: RandomState,
@@ -103,7 +99,6 @@ impl SipLoginThrottle {
         self.guesses.lock().pairs.reset(&pair);
     }
 
-    /// A password was wrong.
     pub fn record_failure(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
         let (from, of, pair) = self.keys(attempt);
         {

@@ -22,14 +22,12 @@ use crate::limits;
 
 macro_rules! causes {
     ($($variant:ident $name:literal $why:literal),* $(,)?) => {
-        /// Why a stranger's call was refused.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum GuestRejection {
             $(#[doc = $why] $variant,)*
         }
 
         impl GuestRejection {
-            /// Every cause.
             pub const ALL: &'static [Self] = &[$(Self::$variant),*];
 
             /// The cause as a metric label.
@@ -75,7 +73,6 @@ impl GuestRejection {
     }
 }
 
-/// The calls of strangers at this node.
 pub struct GuestLimits {
     calls: Arc<Mutex<Calls>>,
     refused: [AtomicU64; GuestRejection::ALL.len()],
@@ -96,7 +93,6 @@ struct Calls {
     begun_there: Begun,
 }
 
-/// Calls begun lately.
 struct Begun {
     by_source: Buckets<IpAddr>,
     in_all: Buckets<()>,
@@ -214,7 +210,6 @@ impl GuestLimits {
         }
     }
 
-    /// Counts a refused call.
     pub fn count_rejection(&self, why: GuestRejection) {
         if let Some(count) = self.refused.get(why as usize) {
             count.fetch_add(1, Ordering::Relaxed);

@@ -31,7 +31,6 @@ pub fn flow_ttl(left: u64) -> Duration {
     Duration::from_millis(left).min(KEPT)
 }
 
-/// Keeps the transports informed, for ever.
 pub async fn run(shared: Arc<Shared>) {
     loop {
         let (peers, phones) = {

@@ -55,7 +55,6 @@ const INCOMPLETE: Cause = Cause {
     status: 484,
     q850: 28,
 };
-/// The dialled number is longer than any number can be.
 const NUMBER_TOO_LONG: Cause = Cause {
     status: 414,
     q850: 28,
@@ -352,7 +351,6 @@ fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, 
     invite.reject_without_retransmit(&response);
 }
 
-/// The places that a call holds at this node.
 #[derive(Default)]
 pub struct CallPermits {
     /// For a caller who has proved nothing: among strangers' calls, as long as the leg lives.

@@ -15,7 +15,6 @@ use strowger_sip::message::{HeaderName, Headers, NameAddr, Uri, format_host, spl
 const ANONYMOUS: &str = "anonymous";
 const ANONYMOUS_HOST: &str = "anonymous.invalid";
 
-/// The caller's identity as a request claims it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimedIdentity {
     /// Number or user part; empty when there is none.

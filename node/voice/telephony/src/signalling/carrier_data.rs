@@ -25,7 +25,6 @@ const REASONS: [(&str, &[&str]); 10] = [
     ("away", &[]),
 ];
 
-/// One diversion of a call.
 struct Hop {
     from: NameAddr,
     reason: &'static str,

@@ -20,13 +20,11 @@ use crate::registrar::{self, bindings};
 use crate::survivability::Survivability;
 use crate::trunk::{missing_ack, tls};
 
-/// The daemon's side of the endpoint.
 pub struct SipHandler {
     shared: Arc<Shared>,
 }
 
 impl SipHandler {
-    /// A handler for this node.
     pub fn new(shared: Arc<Shared>) -> Self {
         Self { shared }
     }

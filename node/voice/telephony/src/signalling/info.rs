@@ -47,7 +47,6 @@ pub fn peers(shared: &Shared, leg: LegId) -> Vec<LegId> {
     peers.map(|peer| peer.id).collect()
 }
 
-/// A key press as the body of an INFO.
 pub fn dtmf_body(press: DtmfPress) -> String {
     format!("Signal={}\r\nDuration={}\r\n", press.digit, press.ms)
 }

@@ -29,7 +29,6 @@ const LONGEST: Duration = Duration::from_secs(5);
 /// If the end of the notice has not been reported this long after it was due, it never will be.
 const SLACK: Duration = Duration::from_millis(200);
 
-/// The late-answer notice of a leg.
 #[derive(Default)]
 pub(crate) struct LateNotice {
     /// Its language; `None` if this leg gets no notice.
@@ -108,7 +107,6 @@ pub fn is_ended(shared: &Shared, leg: LegId) -> bool {
     shared.legs.with_entry(leg, ended).unwrap_or(false)
 }
 
-/// The notice has been played.
 pub fn on_played(shared: &Shared, leg: LegId) {
     let said = shared
         .legs
@@ -118,7 +116,6 @@ pub fn on_played(shared: &Shared, leg: LegId) {
     }
 }
 
-/// How much time is left for the notice on this leg.
 pub fn time_left(shared: &Shared, leg: LegId) -> Option<Duration> {
     let until = shared.legs.with_entry(leg, |entry| entry.late_notice.until);
     let until = until.flatten()?;

@@ -17,13 +17,10 @@ use crate::Shared;
 /// in the life of a leg and are never dropped.
 const WAITING_MAX: usize = 128;
 
-/// An event on its way.
 pub struct QueuedLegEvent {
     /// The leg it belongs to. An event that arrives after its leg has ended finds no entry.
     pub leg: LegId,
-    /// The leg's token in the SIP endpoint.
     pub token: LegToken,
-    /// The event.
     pub event: LegEvent,
     _place: Place,
 }
@@ -56,7 +53,6 @@ impl Drop for Place {
     }
 }
 
-/// The function through which a SIP leg reports its events.
 pub fn sink(shared: &Arc<Shared>, leg: LegId) -> LegSink {
     let shared = Arc::downgrade(shared);
     let waiting = Arc::new(AtomicUsize::new(0));

@@ -41,7 +41,6 @@ pub(crate) fn start(shared: &Arc<Shared>, leg: LegId, prompt: u32) {
     });
 }
 
-/// Ends the session of a leg, if it has one.
 pub(crate) fn stop(shared: &Shared, leg: LegId) {
     if shared
         .legs
@@ -54,7 +53,6 @@ pub(crate) fn stop(shared: &Shared, leg: LegId) {
     }
 }
 
-/// Forwards a DTMF digit to the bot of a leg, if it has one.
 pub(crate) fn send_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) {
     shared
         .legs
@@ -97,7 +95,6 @@ struct Session {
     /// The bot has sent audio or data, perhaps to an earlier owner.
     is_active: bool,
     has_warned: bool,
-    /// Why the session failed.
     error: String,
     /// The result that takes effect after the queued audio.
     result: Option<BotStatus>,

@@ -26,7 +26,6 @@ use tokio::time::Instant;
 
 use crate::{Shared, limits};
 
-/// The streams of this node.
 #[derive(Default)]
 pub(crate) struct Streams {
     runtime: OnceLock<Option<SideRuntime>>,

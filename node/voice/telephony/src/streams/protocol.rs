@@ -26,7 +26,6 @@ pub enum Request {
     Data(BTreeMap<String, Value>),
     /// A destination for the caller.
     Handover(String),
-    /// Any other event.
     Unsupported,
 }
 
@@ -83,7 +82,6 @@ impl Writer {
     /// The first message.
     pub const CONNECTED: &str = r#"{"event":"connected","protocol":"Call","version":"1.0.0"}"#;
 
-    /// A writer with these SIDs.
     pub fn new(stream: u128, account: String, call: String) -> Self {
         Self {
             stream: format!("MZ{stream:032x}"),
@@ -112,7 +110,6 @@ impl Writer {
         self.event("media", format_args!(r#"{{"track":"{track}","chunk":"{chunk}","timestamp":"{ms}","payload":"{payload}"}}"#))
     }
 
-    /// A DTMF digit of the caller.
     pub fn dtmf(&mut self, digit: char) -> String {
         self.event("dtmf", json!({"track": "inbound_track", "digit": digit}))
     }

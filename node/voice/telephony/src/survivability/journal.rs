@@ -21,7 +21,6 @@ use tracing::{error, info};
 use super::log::LocalLog;
 use crate::Shared;
 
-/// The journal's directory, in the data directory.
 const DIRECTORY: &str = "emergency";
 
 /// How often the entries of live calls are refreshed, and commits retried.

@@ -24,7 +24,6 @@ use tokio::sync::Notify;
 
 use crate::NewMachine;
 
-/// The shortest interval between two ticks.
 const TICK_MS_MIN: u64 = 5;
 
 pub(crate) struct LocalLog {

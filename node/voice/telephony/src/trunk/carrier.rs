@@ -233,7 +233,6 @@ fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
 
 /// An INVITE on its way out, as far as it depends on the carrier.
 pub struct InviteRoute {
-    /// Request-URI.
     pub uri: Uri,
     /// The paths it can take, the best first. Only to a host name there are several.
     pub flows: Vec<Flow>,

@@ -79,12 +79,9 @@ pub fn protocol_of(uri: &Uri) -> Option<Protocol> {
     Protocol::from_uri(uri).filter(|one| !one.is_websocket())
 }
 
-/// An address at which a host can be called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ResolvedAddress {
-    /// How it is called.
     pub protocol: Protocol,
-    /// The address.
     pub address: SocketAddr,
 }
 
@@ -95,7 +92,6 @@ struct Rest {
     failures: u32,
 }
 
-/// The known addresses of hosts.
 #[derive(Debug, Default)]
 pub struct DnsCache {
     known: RwLock<BTreeMap<Host, Servers>>,
@@ -188,7 +184,6 @@ impl DnsCache {
         }
     }
 
-    /// An address answers.
     pub fn mark_responsive(&self, address: SocketAddr) {
         self.resting.lock().remove(&address);
     }
@@ -234,7 +229,6 @@ pub fn domains(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
     all.filter_map(Uri::parse)
 }
 
-/// How the look-ups of one host stand.
 struct LookUps {
     /// A trunk that names it.
     trunk: TrunkName,

@@ -66,7 +66,6 @@ fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
 }
 
 impl MissingAckMonitor {
-    /// A call over this trunk is answered now.
     pub(crate) fn on_answered(&self, trunk: &TenantKey<TrunkName>, leg: LegId, now: Instant) {
         let mut all = self.answers.lock();
         let answers = all.entry(trunk.clone()).or_default();
@@ -107,7 +106,6 @@ impl MissingAckMonitor {
         all.get(trunk).is_some_and(|lately| are_many(lately, now))
     }
 
-    /// Ends the alarms whose cause is over.
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, now: TimeMs) {
         self.lost.lock().retain(|(_, name), lately| {
             let stays = lately

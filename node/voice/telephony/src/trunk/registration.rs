@@ -43,7 +43,6 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 const TIMEOUT_WITH_FALLBACK: Duration = Duration::from_secs(4);
 /// How long to wait for the address of a host name.
 const NAME_KNOWN: Duration = Duration::from_secs(2);
-/// How long one proposal may take.
 const PROPOSE: Duration = Duration::from_secs(2);
 /// Beginning of the year 2026, in seconds since 1970. Numbers of requests count from here.
 const YEAR_2026: u64 = 1_767_225_600;
@@ -114,7 +113,6 @@ pub(crate) async fn run(
     }
 }
 
-/// One registration, as its task has it.
 struct Line {
     shared: Arc<Shared>,
     plan: Registration,
@@ -292,7 +290,6 @@ impl Line {
         }
     }
 
-    /// The registration of this contact.
     fn registrant(&self, password: String, registrar: Uri, contact: Uri) -> Registrant {
         let (shared, account) = (&self.shared, &self.plan.account);
         let (tenant, name) = &self.plan.trunk;

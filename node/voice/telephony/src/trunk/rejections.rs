@@ -40,7 +40,6 @@ const RENAMED_MS: u64 = 30_000;
 /// Alarms about single phones at once. A node may report only some alarms, and others matter more.
 const PHONES_TOLD: usize = 8;
 
-/// The refused calls of this node.
 #[derive(Default)]
 pub struct Rejections(Mutex<Noted>);
 
@@ -62,7 +61,6 @@ struct Strict {
     way: Way,
 }
 
-/// The direction of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     /// To the phone.
@@ -126,7 +124,6 @@ impl Rejections {
         self.0.lock().unproved.insert(server, now);
     }
 
-    /// A server of a trunk has proved who it is.
     pub(crate) fn on_certificate_verified(&self, conditions: &NodeAlarms, server: &Server) {
         if self.0.lock().unproved.remove(server).is_some() {
             conditions.clear(code::TRUNK_CERTIFICATE, &key_of(server));
@@ -164,7 +161,6 @@ impl Rejections {
         }
     }
 
-    /// Ends the alarms whose cause is over.
     fn review(&self, conditions: &NodeAlarms, state: &State) {
         let now = state.meta.now;
         let is_old = |at: TimeMs| now.distance(at) >= limits::REFUSALS_STAND_MS;
@@ -322,7 +318,6 @@ pub fn on_guest_limit(shared: &Shared, source: IpAddr) {
     shared.refusals.crowded(&shared.conditions, source, now);
 }
 
-/// Ends alarms whose cause is over, for ever.
 pub async fn run(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(LOOK).await;

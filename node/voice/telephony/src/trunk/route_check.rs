@@ -17,7 +17,6 @@ use strowger_sip::transport::Flow;
 
 use crate::Shared;
 
-/// How often the routes are checked.
 const EVERY: Duration = Duration::from_secs(2);
 /// Routes that are checked at a time. Further ones are checked after a later call.
 const ROUTES_MAX: usize = 64;
@@ -62,7 +61,6 @@ impl RouteMonitor {
     }
 }
 
-/// Checks the routes, and raises and ends the alarms, for ever.
 pub async fn run(shared: Arc<Shared>) {
     loop {
         if shared.routes.0.lock().is_empty() {

@@ -15,7 +15,6 @@ use super::dns::{DnsCache, domains, hosts, protocol_of};
 use crate::network::dual_stack::IpFamilies;
 use crate::{Shared, SipPorts};
 
-/// The outbound proxy of a trunk.
 pub fn outbound_proxy(trunk: &TrunkSpec) -> Option<Uri> {
     Uri::parse(trunk.outbound_proxy.as_deref()?)
 }

@@ -28,7 +28,6 @@ struct Lacking {
     version: u64,
 }
 
-/// The name of an alarm about a number.
 fn key_of((trunk, number): &Number) -> String {
     format!("{} over {}", printable(number), trunk.1)
 }
@@ -65,7 +64,6 @@ impl UnknownDids {
         conditions.raise(code::NUMBER_LACKING, key_of(&number), severity, what, next);
     }
 
-    /// Clears the alarms whose cause is over.
     pub fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {
         let now = state.meta.now;
         self.lacking.lock().retain(|number, known| {

@@ -18,7 +18,6 @@ use strowger_state::State;
 use super::carrier;
 use crate::limits;
 
-/// Addresses that are remembered.
 const SOURCES_MAX: usize = 64;
 /// Programs that search for a way out try short numbers. Those that people dial from outside have more digits.
 const DIGITS_MIN: usize = 6;

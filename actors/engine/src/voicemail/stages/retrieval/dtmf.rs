@@ -192,7 +192,6 @@ impl Engine {
         }
     }
 
-    /// The owner is told whether the greeting is saved, and goes on with the messages.
     pub(crate) fn announce_greeting_result(
         &mut self,
         id: CallId,
@@ -239,7 +238,6 @@ impl Engine {
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Pin, again));
     }
 
-    /// The present message.
     fn present_message(&self, id: CallId, collecting: &VoicemailRetrieval) -> Option<VoicemailKey> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let message = collecting.messages.get(collecting.place)?;

@@ -17,7 +17,6 @@ const RECORDING: [&str; 3] = ["record", "record_calls", "recording_ondemand"];
 pub struct FollowMeColumns {
     /// The list, without the extension itself.
     pub numbers: Vec<String>,
-    /// Whether it is on.
     pub enabled: Option<bool>,
     /// The initial ring time.
     pub delay_s: Option<u64>,

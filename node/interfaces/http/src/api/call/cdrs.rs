@@ -41,7 +41,6 @@ struct CdrSelection {
     filter: CdrSearchFilter,
     order: Order,
     limit: usize,
-    /// Time zone of the tenant.
     timezone: String,
 }
 
@@ -273,7 +272,6 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
     own.map(|(agent, _)| agent.clone()).collect()
 }
 
-/// The time that a text means, if there is one.
 pub(crate) fn parse_time(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, ApiError> {
     let read = |text: &str| {
         let now = strowger_platform::clock::wall();
@@ -295,7 +293,6 @@ pub(crate) fn parse_range(
         ..parse_time(to, zone)?.unwrap_or(TimeMs(u64::MAX)))
 }
 
-/// The position that a cursor stands for.
 pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);

@@ -41,7 +41,6 @@ pub(crate) async fn originate_playback(
     }
 }
 
-/// Begins a call from an extension to a number, and answers with the call.
 pub async fn dial(
     reader: &Reader,
     (id, tenant): (String, TenantId),

@@ -15,12 +15,9 @@ use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_service::security::permissions;
 
-/// A site file as it was sent.
 #[derive(Clone, Copy)]
 pub(crate) struct UploadedSiteFile<'a> {
-    /// Its name.
     pub file: &'a str,
-    /// Its text.
     pub text: &'a str,
 }
 
@@ -116,7 +113,6 @@ pub async fn require_disk_space(
     next.run(request).await
 }
 
-/// The error for a change that needs room on the disks.
 fn no_room() -> OperatorError {
     let what = "the nodes' disks are nearly full, so new data is rejected";
     let next = "free disk space; `strowger doctor` lists the affected nodes";

@@ -26,28 +26,21 @@ use crate::limits;
 
 /// A row of a file that can be taken.
 pub(crate) enum Row {
-    /// A customer.
     Customer(Profile),
     /// A customer who was merged into this other one. The row changes nothing.
     Merged(Profile, CustomerId),
-    /// A record.
     Record(RecordContent),
-    /// A past contact.
     Contact(Box<PastContact>),
     /// Nothing new: the customer or record has all of this from an earlier file already, and what people have written
     /// since stays. So no node has to look at the row again. Of a record, the row is still needed for doubts.
     Same(Option<RecordContent>),
 }
 
-/// The place of an upload in its file.
 pub(crate) struct BatchPosition {
-    /// Id of the import.
     pub(crate) import: String,
     /// Rows of the file before it.
     pub(crate) offset: u64,
-    /// Begins the import anew.
     pub(crate) restart: bool,
-    /// No rows follow.
     pub(crate) last: bool,
     /// Its rows, without those that the sender could not read.
     pub(crate) rows: usize,
@@ -114,7 +107,6 @@ fn check_limits(portion: &BatchPosition) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Imports a batch.
 pub(crate) async fn import_batch(
     context: &NodeContext,
     upload: Upload,

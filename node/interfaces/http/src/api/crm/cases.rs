@@ -38,7 +38,6 @@ use crate::limits;
 /// Days that are counted unless a request says otherwise.
 const COUNTED_DAYS: u64 = 30;
 
-/// The filters of a list.
 #[derive(Default)]
 struct Filter {
     owners: Option<Vec<Option<CaseOwner>>>,
@@ -106,7 +105,6 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     })
 }
 
-/// The filters that a request means.
 async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, ApiError> {
     let site = reader.site()?;
     let mut filter = Filter {
@@ -313,7 +311,6 @@ impl Desk {
         Ok(kept)
     }
 
-    /// A new case as somebody wishes it.
     fn open(&self, reader: &Reader, wish: api::CaseRequest) -> Result<NewCase, String> {
         let site = &self.site;
         let kind = non_blank(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
@@ -392,7 +389,6 @@ impl Desk {
         }
     }
 
-    /// Changes of a case as somebody wishes them.
     fn edit(
         &self,
         reader: &Reader,

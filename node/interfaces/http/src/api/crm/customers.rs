@@ -224,7 +224,6 @@ pub async fn import(
     batch_import::import_batch(&context, prepare(&context, upload)?).await
 }
 
-/// Prepares a batch of customers.
 pub(crate) fn prepare(
     context: &NodeContext,
     upload: api::CustomerUpload,

@@ -134,7 +134,6 @@ fn texts(numbers: &[E164]) -> Vec<String> {
     numbers.iter().map(ToString::to_string).collect()
 }
 
-/// Everything that happens if two customers are merged.
 fn preview(
     rows: &dyn RowsRead,
     site: &Site,

@@ -49,7 +49,6 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, ApiError> {
     Ok(Json(all.collect()))
 }
 
-/// The tenant, the site and a kind of record.
 fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), ApiError> {
     let (tenant, name) = (site.tenant.clone(), KindName::from(kind));
     if site.kind(&name).is_none() {
@@ -293,7 +292,6 @@ pub async fn import(
     batch_import::import_batch(&context, prepare(&context, &kind, upload)?).await
 }
 
-/// Prepares a batch of records.
 pub(crate) fn prepare(
     context: &NodeContext,
     kind: &str,

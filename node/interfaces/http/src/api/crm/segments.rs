@@ -96,7 +96,6 @@ pub async fn funnel(
     Ok((Extension(MaskExempt), Json(counting.await?)))
 }
 
-/// The test that customers have to pass.
 enum Test {
     Formula(Formula),
     Segment(SegmentSpec),
@@ -201,7 +200,6 @@ struct Search {
     client: Option<ClientName>,
     /// The last customer who was looked at before.
     after: Option<CustomerId>,
-    /// So many are shown.
     show: usize,
     mask: Mask,
     now: TimeMs,

@@ -33,7 +33,6 @@ pub async fn run(
     Ok(Json(serde_json::json!({ "name": name })))
 }
 
-/// A table as the interface shows it.
 fn shown(job: &SyncJob, now: TimeMs) -> api::CustomerSync {
     let row = job.row.as_ref();
     let state = match row.map(|row| (row.failures, row.ended_at)) {

@@ -24,7 +24,6 @@ use crate::limits;
 /// The field of customers with which an unknown caller becomes one.
 const NAME: &str = "name";
 
-/// True for commands that are carried out here.
 pub(crate) fn handles(action: &api::Action) -> bool {
     matches!(
         action,

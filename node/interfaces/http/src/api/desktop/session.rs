@@ -29,12 +29,10 @@ pub async fn desk(
     reader.desk(wanted.agent).await.map(Json)
 }
 
-/// The agent whose token the present request carries.
 pub(crate) fn own_agent() -> Option<AgentId> {
     Principal::current().ok()?.agent()
 }
 
-/// The change that a command of an agent's screen asks for.
 pub(crate) fn to_core_action(action: api::Action) -> Result<Action, ApiError> {
     let text = |text: String| text.replace('\r', "");
     Ok(match action {
@@ -294,7 +292,6 @@ fn whole_wish(
     Ok(wish)
 }
 
-/// The answer to an offer that a word means.
 fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
     OfferResult::from_name(result).ok_or_else(|| {
         let what = "invalid offer response";
@@ -353,7 +350,6 @@ fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, Api
         .restore_masked(&text, before.unwrap_or_default()))
 }
 
-/// Says which customer a call is with.
 pub(crate) async fn attach_customer(
     reader: &Reader,
     (id, tenant): (String, TenantId),

@@ -19,7 +19,6 @@ use strowger_service::reader::Reader;
 use crate::api::call::dial::originate_playback;
 use crate::limits;
 
-/// A voice for the texts of a site that is to be applied.
 pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
     let (voices, store) = (context.gauges.tts(), context.blobs.store());
     SiteSynthesizer::new(voices, &context.state.read(), store)

@@ -11,13 +11,10 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::Connections;
 
-/// The present work of a connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Work {
-    /// It waits for a request.
     #[default]
     Idle,
-    /// A request is being answered.
     Answering,
     /// It has become a WebSocket. These have limits of their own.
     WebSocket,

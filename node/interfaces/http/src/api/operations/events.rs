@@ -65,14 +65,10 @@ const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
 /// It saves up unused reads for this long, so that the events of an isolated call are not delayed.
 const COALESCE_BURST: Duration = Duration::from_secs(2);
 
-/// From where events are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {
-    /// Only new events.
     Now,
-    /// From the oldest event stored.
     Oldest,
-    /// After this event.
     After(u64, u32),
 }
 
@@ -87,7 +83,6 @@ fn start(from: Option<&str>) -> Option<Start> {
     }
 }
 
-/// Connects a reader.
 pub async fn connect(
     Bypass(context): Bypass,
     Query(from): Query<EventQuery>,
@@ -164,9 +159,7 @@ impl Drop for Place {
     }
 }
 
-/// Why a reader's stream ends.
 enum End {
-    /// The reader left.
     Left,
     /// Closed by us with this code.
     Close(u16, &'static str),

@@ -18,7 +18,6 @@ use strowger_service::view;
 
 use crate::limits;
 
-/// The campaign with this name, if the bearer of the present request sees it.
 pub(crate) fn visible_campaign(site: &Site, name: &str) -> Result<CampaignName, ApiError> {
     let own = scope();
     let campaigns = site.records.campaigns.keys();

@@ -264,7 +264,6 @@ pub async fn opt_in(
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
 }
 
-/// True for commands with which agents work off a list.
 pub(crate) fn is_task_command(action: &api::Action) -> bool {
     matches!(
         action,
@@ -397,7 +396,6 @@ pub(crate) fn follow_up_task(
     })
 }
 
-/// The number of the party outside in a call.
 fn party_of(talk: WritableCall) -> Result<E164, ApiError> {
     let WritableCall {
         call, task, number, ..

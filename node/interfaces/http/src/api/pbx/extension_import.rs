@@ -180,7 +180,6 @@ pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&
     Ok(None)
 }
 
-/// The object in a JSON body.
 pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body)
         .map_err(|error| ApiError::bad_request(error.to_string(), "see /v1/openapi.json"))

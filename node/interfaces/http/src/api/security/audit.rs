@@ -17,7 +17,6 @@ use strowger_service::security::principal::AUDIT_FAILURE;
 use crate::api::call::cdrs::{parse_page_cursor, parse_time};
 use crate::limits;
 
-/// The conditions that an entry must meet.
 struct AuditSelection {
     count: usize,
     from: Option<TimeMs>,

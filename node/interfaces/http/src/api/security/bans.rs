@@ -22,7 +22,6 @@ pub async fn bans(Unscoped(context): Unscoped) -> Json<Vec<api::Ban>> {
     Json(view::security::limits::bans(&context.state.read()))
 }
 
-/// Reads an address or a network.
 fn network_of(source: &str) -> Result<IpNet, ApiError> {
     let address = source.parse::<IpAddr>().map(IpNet::from);
     address.or_else(|_| source.parse()).map_err(|_| {

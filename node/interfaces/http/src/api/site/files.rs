@@ -14,7 +14,6 @@ use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
 use strowger_site::kept::{SecretFile, SecretOwner, secret_files};
 
-/// Files with secrets that did not come along with a site.
 pub(crate) struct MissingSecretFiles {
     files: Vec<SecretFile>,
     /// The site in force, whose secrets stand in for them.

@@ -31,7 +31,6 @@ use crate::limits;
 /// Each diff parses a site file.
 const DIFFS_MAX: usize = 20;
 
-/// A stored version.
 struct Version {
     row: SiteRow,
     /// What the token may read of it; empty unless diffs are requested, and `None` if a file is unavailable.

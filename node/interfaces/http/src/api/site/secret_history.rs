@@ -20,7 +20,6 @@ use strowger_site::range;
 
 use super::versions::SealedSecret;
 
-/// The secrets of an earlier version.
 pub(crate) struct RestoredSecrets {
     /// Those of trunks, look-ups and webhooks, and those of extensions that have another one now.
     pub(crate) secrets: Vec<SealedSecret>,

@@ -94,7 +94,6 @@ pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), OperatorE
     ))
 }
 
-/// The circumstances of a validated site.
 pub(crate) struct SiteSubmission {
     pub(crate) file: String,
     pub(crate) base: u64,
@@ -220,7 +219,6 @@ fn keep_realm(context: &NodeContext, new: &mut Site) {
     }
 }
 
-/// True if the site and its text are those in force.
 fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
     let row = active_row(context, &read.site);
     row.is_some_and(|row| row.text == read.text && *row.site == read.site)
@@ -316,7 +314,6 @@ pub(crate) struct SitePlan {
     difference: Difference,
     calls: u64,
     agents: u64,
-    /// Things in the site that may do harm.
     warnings: Vec<String>,
 }
 

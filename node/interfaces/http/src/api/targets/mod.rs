@@ -25,7 +25,6 @@ routes! {
     canary_restart => restart,
 }
 
-/// The longest history of one request.
 const DAYS_MAX: u64 = 366;
 
 pub async fn list(reader: Reader) -> Result<Json<Vec<api::KpiTarget>>, ApiError> {

@@ -32,7 +32,6 @@ const ABANDONED_MIN: u64 = 30;
 /// Fewer forecast calls in an interval need no agent; otherwise one stray call would staff a night for months.
 const CALLS_MIN: f64 = 0.25;
 
-/// How much work a forecast is worth.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effort {
     /// For the hourly refresh of every queue: no yearly season and no backtest.
@@ -259,7 +258,6 @@ impl Planner<'_> {
     }
 }
 
-/// The starts of a period's staffing intervals.
 pub(super) fn interval_starts((from, to): Period) -> impl Iterator<Item = TimeMs> {
     (from.0..to.0).step_by(INTERVAL_MS as usize).map(TimeMs)
 }

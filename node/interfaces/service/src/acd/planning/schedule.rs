@@ -51,7 +51,6 @@ impl Planner<'_> {
             .collect()
     }
 
-    /// The same as the API shows them.
     pub fn shifts(&self, period: Period) -> Vec<api::Shift> {
         let mut list = Vec::new();
         for row in self.shift_rows(period) {

@@ -21,10 +21,8 @@ use super::NumberFilter;
 use crate::security::access_scope::AccessScope;
 use crate::view::acd::agent_name;
 
-/// Conditions that a CDR must all meet.
 #[derive(Debug)]
 pub struct Facets {
-    /// The current site.
     pub site: Arc<Site>,
     /// Free text, from [`terms`].
     pub terms: Vec<Term>,
@@ -40,7 +38,6 @@ pub struct Facets {
     pub product: Option<String>,
 }
 
-/// A search term.
 #[derive(Debug)]
 pub struct Term {
     pub(super) text: String,

@@ -31,10 +31,8 @@ use crate::clients::billing::StatementCalls;
 use crate::limits;
 use crate::security::access_scope::AccessScope;
 
-/// The conditions that a record must meet.
 #[derive(Debug, Default)]
 pub struct CdrSearchFilter {
-    /// The things that the reader's token sees.
     pub scope: AccessScope,
     /// The call began then or later, or `counted` was counted then or later.
     pub from: Option<TimeMs>,
@@ -42,19 +40,15 @@ pub struct CdrSearchFilter {
     pub to: Option<TimeMs>,
     /// The call was from, to or over a phone at this number.
     pub number: Option<NumberFilter>,
-    /// The call was in this queue.
     pub queue: Option<String>,
     /// This agent answered the call or was offered it.
     pub agent: Option<String>,
     /// The same for one of these agents.
     pub team: Option<BTreeSet<AgentId>>,
-    /// The call was with this customer.
     pub customer: Option<CustomerId>,
-    /// How the call ended.
     pub disposition: Option<Disposition>,
     /// The caller gave up before an answer.
     pub gave_up: bool,
-    /// The call came or went over this trunk.
     pub trunk: Option<String>,
     /// The call was answered for this client company.
     pub client: Option<String>,
@@ -81,7 +75,6 @@ pub struct NumberFilter {
 }
 
 impl NumberFilter {
-    /// The number that `text` means in the country of `site`.
     pub fn new(site: Option<Arc<Site>>, text: &str) -> Self {
         let text = numbering::strip_separators(text).unwrap_or_else(|| text.to_owned());
         Self {

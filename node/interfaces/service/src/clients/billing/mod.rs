@@ -11,18 +11,13 @@ use strowger_model::statistics::statement::{BillingTerms, StatementEntry, Statem
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
-/// A month of a client company.
 #[derive(Clone, Debug)]
 pub struct BillingMonth {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The client.
     pub client: ClientName,
     /// The version of the site in force.
     pub version: u64,
-    /// The tenant's time zone.
     pub zone: TimeZone,
-    /// The start.
     pub from: TimeMs,
     /// The end, exclusive.
     pub to: TimeMs,
@@ -66,7 +61,6 @@ impl BillingMonth {
         strowger_analytics::statistics::format_time(self.from, &self.zone, "%Y-%m")
     }
 
-    /// The client company as people read it.
     pub fn client_title(&self, state: &State) -> String {
         let site = state.site(&self.tenant);
         let spec = site.and_then(|site| site.clients.get(&self.client));
@@ -77,9 +71,7 @@ impl BillingMonth {
 /// The calls of a statement, or those that one of its figures counts.
 #[derive(Clone, Debug)]
 pub struct StatementCalls {
-    /// The tenant.
     pub tenant: TenantId,
-    /// The client.
     pub client: ClientName,
     /// The calls ended then or later.
     pub from: TimeMs,
@@ -108,7 +100,6 @@ impl StatementCalls {
         }
     }
 
-    /// True if a record is among them.
     pub fn contains(&self, row: &CdrRow) -> bool {
         let is_meant = row.client.as_ref() == Some(&self.client)
             && (self.from..self.to).contains(&row.ended_at);

@@ -92,7 +92,6 @@ impl Often {
     }
 }
 
-/// Phones' files at this node.
 #[derive(Debug, SmartDefault)]
 pub struct ProvisioningServer {
     ports: OnceLock<Ports>,
@@ -107,7 +106,6 @@ pub struct ProvisioningServer {
 }
 
 impl ProvisioningServer {
-    /// The ports of this node.
     pub fn ports(&self) -> Ports {
         self.ports.get().copied().unwrap_or_default()
     }
@@ -188,7 +186,6 @@ const BROKEN: Denied = denied(
     "invalid provisioning template for this model; see the log",
 );
 
-/// A file for a phone.
 struct File {
     text: String,
     form: TemplateEscaping,
@@ -233,7 +230,6 @@ enum PasswordAction {
     Again,
 }
 
-/// True if phones at this address may have files.
 pub(super) fn is_allowed_source(context: &NodeContext, source: IpAddr) -> bool {
     let state = context.state.read();
     let sites = state.sites.values();
@@ -241,7 +237,6 @@ pub(super) fn is_allowed_source(context: &NodeContext, source: IpAddr) -> bool {
     networks.any(|network| network.contains(&source))
 }
 
-/// Answers a request.
 pub(super) async fn handle_request(
     context: &NodeContext,
     method: &Method,

@@ -121,7 +121,6 @@ async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
     }
 }
 
-/// The places for connections.
 struct Places {
     phones: Arc<Semaphore>,
     strangers: Arc<Semaphore>,

@@ -19,7 +19,6 @@ use crate::view::desktop::unknown_caller;
 pub struct CaseScope {
     /// Decides about the earlier holders of owners and queues.
     scope: AccessScope,
-    /// All of them.
     is_all: bool,
     /// Those for this client company.
     client: Option<ClientScope>,
@@ -87,7 +86,6 @@ fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<Client
 }
 
 impl AccessScope {
-    /// The cases that are seen.
     pub fn case_scope(&self, state: &State) -> CaseScope {
         let site = state.first_site().map(|row| &row.site);
         let mut seen = CaseScope {
@@ -136,7 +134,6 @@ impl CaseScope {
         all.into_iter().chain(client).chain(others).collect()
     }
 
-    /// True if a case is not hidden.
     pub fn sees(&self, case: &Case) -> bool {
         let content = &case.content;
         let parts = (content.client.as_ref(), case.queue.as_ref());

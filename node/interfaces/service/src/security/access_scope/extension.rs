@@ -14,7 +14,6 @@ use super::{AccessScope, history};
 /// An extension, for the time that it has been the user's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExtensionScope {
-    /// Its number.
     pub number: Extension,
     /// Lower ids are a predecessor's.
     since: u64,

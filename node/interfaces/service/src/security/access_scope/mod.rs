@@ -48,10 +48,8 @@ pub use self::history::{HistoryAccess, event_id};
 pub use self::teams::LedTeams;
 pub use self::withheld::{ANONYMOUS, WithheldNumbers};
 
-/// The things that a token sees.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum AccessScope {
-    /// Everything.
     #[default]
     Everything,
     /// These queues, with their agents, calls, records and figures. A team lead has [`LedTeams`] instead.
@@ -68,11 +66,8 @@ pub enum AccessScope {
 /// The part of an exchange that belongs to a client company.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientScope {
-    /// Its name.
     pub name: ClientName,
-    /// Its queues.
     pub queues: BTreeSet<QueueName>,
-    /// True for the client's administrator.
     pub is_admin: bool,
     /// What it held in the past.
     pub history: Arc<HistoryAccess>,
@@ -92,15 +87,11 @@ impl ClientScope {
 /// A thing that may be seen or not, by its id or name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScopedResource<'a> {
-    /// An agent.
     Agent(&'a str),
-    /// A queue.
     Queue(&'a str),
     /// A live call.
     Call(&'a str),
-    /// A callback.
     Callback(&'a str),
-    /// A customer.
     Customer(&'a str),
     /// An extension, to change what it has set.
     Extension(&'a str),
@@ -123,7 +114,6 @@ impl<'a> ScopedResource<'a> {
 }
 
 impl AccessScope {
-    /// The things that a token sees.
     pub fn for_token(state: &State, token: &TokenRow) -> Self {
         let spec = &token.spec;
         if let Some(number) = &spec.extension {
@@ -171,12 +161,10 @@ impl AccessScope {
         })
     }
 
-    /// True if only one client company is seen.
     pub fn is_client_scope(&self) -> bool {
         matches!(self, Self::Client(_))
     }
 
-    /// The client of a client scope.
     pub fn client(&self) -> Option<&ClientName> {
         match self {
             Self::Client(part) => Some(&part.name),
@@ -184,12 +172,10 @@ impl AccessScope {
         }
     }
 
-    /// True for a client's administrator.
     pub fn is_client_admin(&self) -> bool {
         matches!(self, Self::Client(part) if part.is_admin)
     }
 
-    /// True if nothing is hidden.
     pub fn is_unrestricted(&self) -> bool {
         *self == Self::Everything
     }
@@ -256,7 +242,6 @@ impl AccessScope {
         })
     }
 
-    /// True if figures of this kind and name are not hidden.
     pub fn sees_stats(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
         match of {
             StatsGrouping::Queue => self.monitors_queue(name),
@@ -280,7 +265,6 @@ impl AccessScope {
         }
     }
 
-    /// True if the counts of this subject are not hidden.
     pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
         match subject {
             Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
@@ -348,7 +332,6 @@ impl AccessScope {
             || matches!(self, Self::Queues(own, _) if row.queues.is_empty() || !own.is_disjoint(&row.queues))
     }
 
-    /// True if the record of a call is not hidden.
     pub fn sees_cdr(&self, row: &CdrRow) -> bool {
         self.sees_attributed(row.call.0, row.attribution())
     }
@@ -449,19 +432,16 @@ impl AccessScope {
         }
     }
 
-    /// True if a lead list is in scope.
     pub fn sees_list(&self, site: &Site, list: &LeadList) -> bool {
         self.sees_campaign(site, &list.campaign)
             && self.sees_name_at(NameKind::Campaign, list.campaign.as_str(), list.id.0)
     }
 
-    /// True if a task of a campaign is not hidden.
     pub fn sees_task(&self, site: &Site, task: &Task) -> bool {
         self.sees_campaign(site, &task.campaign)
             && self.sees_name_at(NameKind::Campaign, task.campaign.as_str(), task.id.0)
     }
 
-    /// True if a caller who gave up is not hidden.
     pub fn sees_abandoned(&self, row: &AbandonedCallerRow) -> bool {
         match self {
             Self::Client(part) => part.has(row.client.as_ref(), std::iter::once(&row.queue)),
@@ -469,7 +449,6 @@ impl AccessScope {
         }
     }
 
-    /// True if a queue is in scope.
     pub fn has_queue(&self, queue: &QueueName) -> bool {
         match self {
             Self::Everything => true,
@@ -590,7 +569,6 @@ fn task_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
     is_own.then_some(call)
 }
 
-/// The properties of an agent of the site.
 fn spec_of<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
     let id = AgentId::from(name);
     let mut sites = state.sites.values();
@@ -633,7 +611,6 @@ pub struct EventScopeFilter {
 }
 
 impl EventScopeFilter {
-    /// The events that a token with this sight and name sees.
     pub fn new(scope: AccessScope, author: String, no_customers: bool) -> Self {
         Self {
             scope,
@@ -688,12 +665,10 @@ impl EventScopeFilter {
         is_asked.then(|| event.entity.parse().ok()).flatten()
     }
 
-    /// True if an event of the call with this record is not hidden.
     pub fn sees_with_cdr(&self, record: &CdrRow, event: &EventRow) -> bool {
         !self.is_of_customers(event) && self.scope.sees_cdr(record)
     }
 
-    /// The scope of the stream's reader.
     pub fn scope(&self) -> &AccessScope {
         &self.scope
     }

@@ -25,7 +25,6 @@ impl Principal {
 }
 
 impl AccessScope {
-    /// True if an agent's part of a contact is in scope.
     pub fn sees_work(&self, work: &ReviewedWork) -> bool {
         let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {

@@ -11,12 +11,9 @@ use strowger_state::State;
 
 use super::{AccessScope, HistoryAccess};
 
-/// The teams of a team lead.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct LedTeams {
-    /// Their names.
     pub names: BTreeSet<TeamName>,
-    /// Their members.
     pub agents: BTreeSet<AgentId>,
     /// The queues that the members serve. They select scorecards, stations and FAQ, and only their statistics are in scope.
     pub served: BTreeSet<QueueName>,

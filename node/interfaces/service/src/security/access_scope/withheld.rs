@@ -11,7 +11,6 @@ use strowger_state::SharedState;
 
 use super::AccessScope;
 
-/// Shown in place of a withheld number.
 pub const ANONYMOUS: &str = "anonymous";
 
 /// The numbers in one call that a token may not see.
@@ -19,17 +18,14 @@ pub const ANONYMOUS: &str = "anonymous";
 pub struct WithheldNumbers(Vec<String>);
 
 impl AccessScope {
-    /// True if withheld caller IDs are hidden.
     pub fn hides_withheld(&self) -> bool {
         matches!(self, Self::Agent(..) | Self::Extension(_))
     }
 
-    /// The hidden numbers of a live call.
     pub fn withheld_in_call(&self, call: &CallRow) -> WithheldNumbers {
         self.withheld(call.from.hidden.then_some(&call.from.number), &call.legs)
     }
 
-    /// The hidden numbers of a finished call.
     pub fn withheld_in_cdr(&self, cdr: &CdrRow) -> WithheldNumbers {
         self.withheld(cdr.is_withheld.then_some(&cdr.from), &cdr.legs)
     }
@@ -72,7 +68,6 @@ impl AccessScope {
 }
 
 impl WithheldNumbers {
-    /// True if nothing is hidden.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -9,7 +9,6 @@ const LEEWAY_S: f64 = 60.0;
 /// Core §2.
 const SUBJECT_BYTES_MAX: usize = 255;
 
-/// The claims that a token must have.
 pub(super) struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub client_id: &'a str,

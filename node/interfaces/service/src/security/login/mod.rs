@@ -37,7 +37,6 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The login state of this node.
 #[derive(SmartDefault)]
 pub struct Logins {
-    /// The identity provider, if the node file has one.
     pub provider: OnceLock<Arc<oidc::Provider>>,
     #[default(Arc::new(Semaphore::new(HASHES_MAX)))]
     hashing: Arc<Semaphore>,
@@ -196,7 +195,6 @@ fn invalid_credentials(what: &str) -> ApiError {
     )
 }
 
-/// The user with this open invitation.
 pub fn invited_user(context: &NodeContext, secret: &str) -> Result<UserRow, ApiError> {
     let (hash, now) = (secret_hash(secret), context.now());
     let state = context.state.read();

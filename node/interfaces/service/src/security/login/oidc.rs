@@ -351,7 +351,6 @@ fn parse<T: DeserializeOwned>(
     serde_json::from_str(&body).map_err(|error| format!("{url}: {error}"))
 }
 
-/// Encodes a query or form value.
 pub fn url_encode(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }

@@ -17,7 +17,6 @@ const SOURCE: (u32, Duration) = (100, Duration::from_secs(3));
 /// Buckets of each kind: more than the hash rate can fill within a refill interval.
 const BUCKETS_MAX: usize = 100_000;
 
-/// The keys under which a login attempt is counted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Attempt {
     account: [u8; 32],

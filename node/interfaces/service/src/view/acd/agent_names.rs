@@ -8,7 +8,6 @@ use strowger_state::State;
 
 use super::agent_name;
 
-/// Names agents.
 pub struct AgentLabels<'s> {
     state: &'s State,
     /// How many agents have each name. They are counted when the first one is named: most of the time nobody is.
@@ -16,7 +15,6 @@ pub struct AgentLabels<'s> {
 }
 
 impl<'s> AgentLabels<'s> {
-    /// Nobody is named yet.
     pub fn new(state: &'s State) -> Self {
         Self {
             state,

@@ -33,7 +33,6 @@ use crate::view::count;
 
 /// The reader of a board, and what the state does not know.
 pub struct BoardViewer<'a> {
-    /// The things that the reader sees.
     pub scope: &'a AccessScope,
     /// The counts of the past.
     pub recent: &'a RollingStats,
@@ -41,7 +40,6 @@ pub struct BoardViewer<'a> {
     pub now: TimeMs,
 }
 
-/// The agents of a queue.
 #[derive(Clone, Copy, Debug, Default)]
 struct Staff {
     busy: u64,

@@ -134,7 +134,6 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
         && chats.any(|(_, chat)| row.staffed_queues(spec).any(|queue| *queue == chat.queue))
 }
 
-/// An agent.
 pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
     // Times are counted up to the time of the log, so that every node shows the same.
     let now = state.meta.now;

@@ -11,7 +11,6 @@ use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 
-/// One outage.
 pub fn outage(row: &OutageRow) -> api::Outage {
     api::Outage {
         id: row.id.clone(),

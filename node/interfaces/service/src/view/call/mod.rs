@@ -34,7 +34,6 @@ pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -
     some_calls(state, state.calls.values(), now, sounds)
 }
 
-/// The given live calls.
 pub fn some_calls<'s>(
     state: &State,
     rows: impl IntoIterator<Item = &'s CallRow>,
@@ -54,7 +53,6 @@ pub fn some_calls<'s>(
     calls.collect()
 }
 
-/// One live call.
 pub fn call(
     state: &State,
     row: &CallRow,
@@ -204,7 +202,6 @@ fn transfer(transfer: &Transfer) -> api::Transfer {
     }
 }
 
-/// The record stored under `key`.
 pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
     let (from, to) = row.calling_and_called();
     api::Cdr {

@@ -9,7 +9,6 @@ use strowger_model::call::quality::{LegQuality, LiveQuality, MeanAndWorst, Strea
 use strowger_model::call::{CallRow, LegRow};
 use strowger_model::ids::LegId;
 
-/// How a live call sounds.
 pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::CallAudioQuality {
     let caller = row.from.number.as_str();
     let live = row.legs.iter().filter(|leg| leg.is_live());
@@ -32,7 +31,6 @@ pub fn live_quality(row: &CallRow, known: &HashMap<LegId, LiveQuality>) -> api::
     }
 }
 
-/// How a call sounded that has ended.
 pub fn cdr_quality(row: &CdrRow) -> api::CallAudioQuality {
     let known = row.legs.iter();
     let known: Vec<(&LegRow, LegQuality)> =
@@ -55,7 +53,6 @@ pub fn cdr_quality(row: &CdrRow) -> api::CallAudioQuality {
     }
 }
 
-/// The lowest of the scores that are known.
 fn lowest(scores: impl Iterator<Item = u16>) -> Option<f64> {
     scores.filter(|score| *score > 0).min().and_then(mos)
 }

@@ -10,7 +10,6 @@ use strowger_model::ids::LegId;
 use strowger_model::ivr::flow::MenuVisit;
 use strowger_model::time::TimeMs;
 
-/// The parties that are in a call now.
 pub fn parties(row: &CallRow) -> Vec<api::Party> {
     let live = row.legs.iter().filter(|leg| leg.is_live());
     let party = |leg: &LegRow| {
@@ -57,7 +56,6 @@ fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
     }
 }
 
-/// Supervisors who listen to a call.
 pub fn listeners(row: &CallRow) -> Vec<api::Listener> {
     let listener = |one: &CallMonitor| api::Listener {
         extension: one.at.to_string(),
@@ -124,7 +122,6 @@ fn hears(audio: Audio) -> Vec<String> {
     vec![word.to_owned()]
 }
 
-/// The forwards that a call could not follow.
 pub fn not_forwarded(row: &CdrRow) -> Vec<api::FailedForward> {
     let shown = |one: &ForwardInfo| api::FailedForward {
         by: one.by.to_string(),
@@ -134,7 +131,6 @@ pub fn not_forwarded(row: &CdrRow) -> Vec<api::FailedForward> {
     row.not_forwarded.iter().map(shown).collect()
 }
 
-/// The parts of a call that has ended.
 pub fn segments(row: &CdrRow) -> Vec<api::Segment> {
     let name = |role: &LegRole| strowger_dialplan::party::party(&row.from, role);
     let segment = |one: &Segment| api::Segment {

@@ -20,13 +20,11 @@ use strowger_model::time::TimeMs;
 /// Waits that nobody calls a wait, ms.
 const AT_ONCE_MS: u64 = 3_000;
 
-/// How people are called.
 pub struct CallSummariser<'a> {
     /// The caller: the customer's name, or the number.
     pub caller: String,
     /// The customer outside whom a phone of the house has called, in the same way; `None` for any other call.
     pub called: Option<String>,
-    /// The name of an agent.
     pub agent: &'a dyn Fn(&AgentId) -> String,
 }
 
@@ -243,7 +241,6 @@ impl CallSummariser<'_> {
         format!("{caller} called {customer} back; {end}.")
     }
 
-    /// The sentence about a call that is over.
     pub fn summarise_cdr(&self, row: &CdrRow) -> String {
         let limited = if row.cause == Cause::MAX_DURATION {
             " The PBX ended the call at the maximum call duration."
@@ -376,7 +373,6 @@ impl CallSummariser<'_> {
         format!("{begins}{astray}{end}.")
     }
 
-    /// The sentence about a call that goes on.
     pub fn summarise_live(&self, row: &CallRow, now: TimeMs) -> String {
         self.course_so_far(row, now)
             + &outage_note(row.outage.as_ref())

@@ -8,7 +8,6 @@ use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 
-/// Cluster time at `now`.
 pub fn clock(state: &State, now: TimeMs) -> api::ClusterClock {
     api::ClusterClock {
         now_at: now.into(),

@@ -17,7 +17,6 @@ use strowger_state::State;
 use crate::view::count;
 use crate::view::operations::backups;
 
-/// The nodes as seen from one of them.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeReachability<'a> {
     /// The node that answers.
@@ -56,7 +55,6 @@ impl NodeReachability<'_> {
         }
     }
 
-    /// The number of nodes that are up.
     pub(crate) fn up_count(&self, state: &State) -> usize {
         let nodes = state.nodes.values();
         if self.cut_off {
@@ -66,7 +64,6 @@ impl NodeReachability<'_> {
         }
     }
 
-    /// The nodes that do not answer this one.
     pub fn unreachable_nodes(&self) -> Vec<NodeId> {
         let members = self.members.iter().map(|member| NodeId(member.node));
         members.filter(|id| !self.answers(*id)).collect()
@@ -197,7 +194,6 @@ pub fn nodes_by_state(
     counts
 }
 
-/// The overview of the cluster.
 pub fn cluster(
     state: &State,
     name: &str,

@@ -77,7 +77,6 @@ pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::C
     }
 }
 
-/// One message.
 pub fn message(row: &Message) -> api::ConversationMessage {
     let envelope = &row.content.envelope;
     let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
@@ -118,7 +117,6 @@ pub fn message(row: &Message) -> api::ConversationMessage {
     }
 }
 
-/// One attachment.
 pub fn attachment(file: &Attachment) -> api::MessageAttachment {
     api::MessageAttachment {
         id: file.id.into(),

@@ -23,7 +23,6 @@ use crate::limits;
 use crate::security::access_scope::CaseScope;
 use crate::view::operations::alarms::Finding;
 
-/// Kind of the products that cases name.
 const PRODUCT: &str = "product";
 
 /// A case with its notes.
@@ -136,7 +135,6 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
     sums.map(finding).collect()
 }
 
-/// The kinds of case that a site has.
 pub fn case_kinds(site: &Site) -> Vec<api::CaseKind> {
     let shown = |(name, spec): (&KindName, &CaseSpec)| {
         let steps = spec.steps.iter().map(|step| api::CaseStep {

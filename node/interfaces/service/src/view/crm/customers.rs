@@ -11,7 +11,6 @@ use strowger_model::crm::{
 use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::ports::RowsRead;
 
-/// A customer.
 pub fn customer(row: &Customer) -> api::Customer {
     let profile = &row.profile;
     api::Customer {
@@ -41,7 +40,6 @@ fn confirmed((field, last): (&String, &FieldConfirmation)) -> (String, api::Conf
     (field.clone(), api::ConfirmedField { at, by })
 }
 
-/// A record.
 pub fn record(row: &Record) -> api::Record {
     let content = &row.content;
     api::Record {
@@ -135,7 +133,6 @@ pub fn interaction(place: &[u8], row: &Interaction) -> api::Interaction {
     }
 }
 
-/// An import.
 pub fn import(row: &ImportRow) -> api::CustomerImport {
     let state = match row.ended_at {
         Some(_) => "ended",

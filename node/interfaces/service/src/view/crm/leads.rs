@@ -30,7 +30,6 @@ fn product_kind(site: &Site) -> Option<&KindName> {
     }
 }
 
-/// The product with this id, as people call it.
 fn product(rows: &dyn RowsRead, site: &Site, id: String) -> api::DeskProduct {
     let name = product_kind(site)
         .and_then(|kind| record_title(rows, site, kind, &RecordId::from(id.as_str())))

@@ -93,7 +93,6 @@ pub(crate) fn unknown_caller_profile(site: &Site) -> api::ComputedProfile {
     }
 }
 
-/// The offer of a segment.
 pub(crate) fn offer(site: &Site, segment: Option<&str>) -> Option<api::CustomerOffer> {
     let spec = site.segment(segment?)?;
     (!spec.offer.is_empty()).then(|| api::CustomerOffer {

@@ -6,7 +6,6 @@ use strowger_model::desktop::notes::{AgentScriptPath, WrapUpSummary};
 use strowger_model::ids::AgentId;
 use strowger_model::site::{AgentScriptStep, Site};
 
-/// A script of the site.
 pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
     let steps = site.workplace.guides.get(name)?.steps.iter();
     let step = |step: &AgentScriptStep| api::DeskStep {

@@ -182,7 +182,6 @@ pub fn redact(records: &mut [api::DeskRecord]) {
     }
 }
 
-/// The things that an agent has begun to write about a talk.
 pub fn draft_of(agent: &AgentRow) -> Option<api::DeskDraft> {
     let draft = agent.workplace.draft.as_ref()?;
     Some(api::DeskDraft {
@@ -192,7 +191,6 @@ pub fn draft_of(agent: &AgentRow) -> Option<api::DeskDraft> {
     })
 }
 
-/// The wish that a change of a case means.
 fn wish_of(change: &CaseChange) -> api::CaseRequest {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     match change {

@@ -87,7 +87,6 @@ pub struct DeskLookups {
     today: (IntervalSelection, [StatsSource; 2]),
     /// The agent's own cases are shown.
     has_cases: bool,
-    /// The task for which the agent calls.
     task: Option<TaskId>,
     /// The task for which the call was dialled, whoever has it now.
     dialled_for: Option<CallTask>,
@@ -98,7 +97,6 @@ pub struct DeskLookups {
 }
 
 impl DeskLookups {
-    /// The site whose agent it is.
     pub fn site(&self) -> Arc<Site> {
         Arc::clone(&self.site)
     }
@@ -604,7 +602,6 @@ fn finish(
     }
 }
 
-/// Outcomes and notes of a call.
 pub(super) fn summary(row: &WrapUpSummary) -> api::CallSummary {
     let outcomes = row.outcomes.iter().map(|one| api::SelectedOutcome {
         outcome: one.name.clone(),

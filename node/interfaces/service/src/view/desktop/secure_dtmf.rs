@@ -6,7 +6,6 @@ use strowger_model::desktop::notes::{SecureDtmfCapture, WrapUpSummary};
 use strowger_model::site::Site;
 use strowger_state::State;
 
-/// The results in a call.
 pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCaptureResult> {
     let one = |one: &SecureDtmfCapture| api::SecureCaptureResult {
         secret: one.secret.clone(),
@@ -17,7 +16,6 @@ pub(crate) fn capture_results(summary: &WrapUpSummary) -> Vec<api::SecureCapture
     summary.secrets.iter().map(one).collect()
 }
 
-/// The name of secret digits that people read.
 fn title_of(site: &Site, name: &str) -> String {
     let spec = site.workplace.secrets.get(name);
     let title = spec.map(|spec| spec.title.clone());

@@ -42,17 +42,14 @@ pub struct Finding {
     pub about: String,
     /// The same as people call it.
     pub name: String,
-    /// How bad it is.
     pub severity: Severity,
     /// A sentence that describes the fault.
     pub what: String,
     /// The same for a client company, if the sentence names agents: it does not see all who serve it.
     pub to_clients: Option<String>,
-    /// The next step for an operator.
     pub next: String,
     /// Since when it exists, if the state knows that.
     pub since: Option<TimeMs>,
-    /// The token that acknowledged it.
     pub acknowledged_by: Option<String>,
 }
 

@@ -14,7 +14,6 @@ use crate::operations::job_inventory::{JobEntry, queue_of};
 /// Begins the remedy of a queue's alarm while its breaker is open, which is how other nodes know.
 pub const PAUSED: &str = "delivery is paused; ";
 
-/// The alarm of a failing queue.
 pub fn alarm_code(kind: JobKind) -> &'static str {
     match kind {
         JobKind::Webhook => code::WEBHOOK_DOWN,
@@ -45,7 +44,6 @@ pub fn job(entry: JobEntry) -> api::Job {
     }
 }
 
-/// The same as a dead letter.
 pub fn dead_letter(entry: JobEntry) -> api::DeadLetter {
     api::DeadLetter {
         id: entry.dead_letter_id().unwrap_or_default(),

@@ -10,7 +10,6 @@ use super::alarms::Finding;
 /// Items that the alarm names.
 const NAMED: usize = 5;
 
-/// One held item.
 pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {
     let (pending, next) = match work {
         HeldWork::Campaign(tenant, name) => {

@@ -13,7 +13,6 @@ const Z_95: f64 = 1.959_964;
 /// Below this many contacts in an arm, the normal approximation is too rough for a verdict.
 const VERDICT_SAMPLE_MIN: u64 = 30;
 
-/// The results of a campaign.
 pub fn results(content: &ContentSpec, row: Option<&CampaignRow>) -> api::CampaignResults {
     let counts = row.map(|row| row.responses.clone()).unwrap_or_default();
     let is_tracked = counts.converted > 0 || !content.conversion.is_empty();
@@ -33,7 +32,6 @@ pub fn results(content: &ContentSpec, row: Option<&CampaignRow>) -> api::Campaig
     }
 }
 
-/// What came of a task.
 pub fn response(task: &Task) -> api::TaskResponse {
     let (response, message) = (&task.response, task.response.message.as_ref());
     api::TaskResponse {

@@ -22,7 +22,6 @@ named_enum! {
 }
 
 impl StallReason {
-    /// The same as an operator reads it.
     pub fn description(self) -> &'static str {
         match self {
             Self::NobodyAtWork => "no eligible agent is signed in with a phone",

@@ -20,7 +20,6 @@ use crate::outbound::campaign_rule::Candidate;
 use crate::view::count;
 use crate::view::desktop::agent_scripts::script;
 
-/// A campaign of a site.
 pub fn campaign(
     state: &State,
     site: &Site,
@@ -129,7 +128,6 @@ fn round(round: &ListScan) -> api::CampaignRound {
     }
 }
 
-/// A customer about whom the rule of a campaign is.
 pub fn candidate(found: &Candidate) -> api::CampaignPerson {
     let profile = &found.customer.profile;
     api::CampaignPerson {

@@ -3,7 +3,6 @@
 use strowger_api as api;
 use strowger_model::pbx::blocklist::BlockRow;
 
-/// One entry.
 pub fn blocked_caller(row: &BlockRow) -> api::BlockedCaller {
     api::BlockedCaller {
         caller: row.pattern.clone(),

@@ -26,7 +26,6 @@ pub(crate) fn follow_me(settings: &FollowMe) -> api::FollowMe {
     }
 }
 
-/// Registered contacts.
 pub fn registrations_count(state: &State) -> u64 {
     count(
         state
@@ -88,7 +87,6 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
         .collect()
 }
 
-/// Registered contacts.
 pub fn registrations(state: &State) -> Vec<api::Registration> {
     let rows = state.registrations.values();
     rows.flat_map(|row| row.bindings.iter().map(move |binding| (row, binding)))

@@ -49,7 +49,6 @@ impl HoursAt {
     }
 }
 
-/// A call that is only thought of.
 pub struct RouteDryRun {
     from: Caller,
     /// Why there is no such caller, if that is so.

@@ -39,7 +39,6 @@ pub fn scorecard(name: &str, card: &Scorecard) -> api::Scorecard {
     }
 }
 
-/// A review in a list.
 pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
     let (work, grade) = (&row.work, row.grade());
     let reviewers = row
@@ -164,7 +163,6 @@ pub(super) fn unread(
     })
 }
 
-/// A training call with its score.
 pub fn training_call(rows: &dyn RowsRead, row: TrainingRow) -> api::TrainingCall {
     let (review, score_permille) = row.review(rows);
     api::TrainingCall {

@@ -27,10 +27,8 @@ fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
     extensions.chain(clients).chain(trunks)
 }
 
-/// The limits that are wanted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LimitSelection {
-    /// All of them.
     All,
     /// Those that are written in the site or in use.
     Notable,
@@ -135,7 +133,6 @@ pub fn limit_report(
     })
 }
 
-/// The thing that pays, in words.
 fn name_of(payer: &Payer) -> String {
     payer.to_string().replacen(':', " ", 1)
 }
@@ -208,7 +205,6 @@ pub(crate) fn rejection_reason(
     reached.and_then(|reached| reached.into_iter().next())
 }
 
-/// Sources that are held back.
 pub fn bans(state: &State) -> Vec<api::Ban> {
     let ban = |row: &BanRow| api::Ban {
         source: row.name(),

@@ -142,7 +142,6 @@ pub(super) fn findings(state: &State) -> impl Iterator<Item = Finding> {
     )
 }
 
-/// The alarm of a breached target.
 pub fn breach_finding(site: &Site, row: &TargetRow) -> Option<Finding> {
     let (name, since) = (&row.name, row.breached_at?);
     let spec = site.targets.get(name)?;
@@ -165,7 +164,6 @@ pub fn breach_finding(site: &Site, row: &TargetRow) -> Option<Finding> {
     )
 }
 
-/// The alarm of a canary that rolled itself back.
 pub fn rollback_finding(site: &Site, row: &CanaryRow) -> Option<Finding> {
     let (name, rollback) = (&row.name, row.rollback.as_ref()?);
     let (spec, target) = (

@@ -58,7 +58,6 @@ impl Attachments {
         checks.join_all().await.into_iter().collect()
     }
 
-    /// The files that each responding node lacks.
     pub async fn missing_by_node(&self) -> BTreeMap<NodeId, BTreeSet<AttachmentId>> {
         let applied = *self.cluster.applied().borrow();
         let mut lists = JoinSet::new();

@@ -40,7 +40,6 @@ impl Attachments {
         }
     }
 
-    /// The files of this node.
     pub fn store(&self) -> &AttachmentStore {
         &self.store
     }
@@ -138,7 +137,6 @@ impl Attachments {
             && !guard.is_cancelled()
     }
 
-    /// Runs `work` on a thread that may block.
     pub async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Self) -> T + Send + 'static,

@@ -16,7 +16,6 @@ use crate::recording::store::FileStore;
 /// A download and the replication may write the same temporary file, through different handles.
 static WRITING: Mutex<()> = Mutex::new(());
 
-/// The attachments of a node.
 pub type AttachmentStore = FileStore<AttachmentId>;
 
 impl AttachmentStore {

@@ -19,7 +19,6 @@ use tokio::task::JoinSet;
 use super::{Attachments, not_stored};
 use crate::recording::limits;
 
-/// A request to another node.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum AttachmentRequest {
     /// Returns the raw piece at an offset, or nothing if the node lacks it.

@@ -12,13 +12,9 @@ use super::{Attachments, not_stored};
 
 /// An attachment that is not stored yet.
 pub struct Upload {
-    /// Its conversation, if already known.
     pub conversation: Option<InteractionId>,
-    /// The file name.
     pub name: String,
-    /// The media type.
     pub media_type: String,
-    /// The content.
     pub content: Bytes,
 }
 

@@ -27,16 +27,13 @@ use crate::speech::system_prompts::{
 pub struct TtsRenderer<'s> {
     /// The words that are part of the program.
     pub speech: &'s SystemPrompts,
-    /// The sounds of the site.
     pub sounds: &'s AudioCache,
     /// Speaks what is in neither.
     pub voices: &'s Arc<TtsEngine>,
-    /// The site.
     pub site: Arc<Site>,
 }
 
 impl TtsRenderer<'_> {
-    /// A whole text as one sound.
     pub async fn render(&self, text: &SpokenText) -> Clip {
         let mut samples: Vec<i16> = Vec::new();
         for part in &text.parts {

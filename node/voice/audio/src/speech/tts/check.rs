@@ -21,7 +21,6 @@ const WHILE_WELL: Duration = Duration::from_secs(600);
 const WHILE_FAILING: Duration = Duration::from_secs(10);
 /// A text that every voice can read.
 const TEXT: &str = "1";
-/// The key of the only alarm.
 const KEY: &str = "voice";
 
 /// Tries the voices that the sites need during calls, and raises or ends the alarm, for ever.

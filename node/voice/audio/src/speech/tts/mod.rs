@@ -40,7 +40,6 @@ const ENGLISH: &str = "en-us";
 /// Languages that are written in Chinese characters.
 const IN_HANZI: [&str; 7] = ["cmn", "zh", "yue", "hak", "nan", "wuu", "ja"];
 
-/// A text, and the voice that speaks it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Utterance {
     /// The name of the voice, as the program knows it.
@@ -94,7 +93,6 @@ impl Utterance {
         }
     }
 
-    /// Another text in the same voice.
     pub fn with_text(&self, text: &str) -> Self {
         Self {
             voice: self.voice.clone(),
@@ -131,22 +129,18 @@ impl Utterance {
     }
 }
 
-/// Why a text could not be spoken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TtsError {
     /// There is no such program on this machine.
     #[error("{0} is not installed on this node")]
     Missing(String),
-    /// The program failed.
     #[error("{program} failed: {why}")]
     Failed {
-        /// Its name.
         program: String,
         /// Its first words about that.
         why: String,
     },
-    /// It did not end in time.
     #[error("timed out after {} s", .0.as_secs())]
     Late(Duration),
     /// Its sound is longer than can be stored.
@@ -161,7 +155,6 @@ pub enum TtsError {
 }
 
 impl TtsError {
-    /// The next step for an operator.
     fn remedy(&self) -> &'static str {
         match self {
             Self::Missing(program) if USUAL_PROGRAM.starts_with(program.as_str()) => {
@@ -176,7 +169,6 @@ impl TtsError {
         }
     }
 
-    /// The same for an operator.
     pub fn to_diagnostic(&self, text: &str) -> OperatorError {
         let beginning: String = text.chars().take(40).collect();
         let what = format!("TTS failed for \"{beginning}\": {self}");

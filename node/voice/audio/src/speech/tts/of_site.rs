@@ -18,16 +18,13 @@ use tokio::runtime::Handle;
 use super::{TtsEngine, TtsError, Utterance};
 use crate::speech::limits;
 
-/// A text of a site that was spoken.
 #[derive(Clone, Debug)]
 pub struct SynthesizedPrompt {
     /// The text.
     pub speech: SpeechId,
-    /// Its sound, as a WAV file.
     pub wav: Vec<u8>,
 }
 
-/// Speaks the texts of a site.
 pub trait Synthesizer {
     /// Speaks a text. Blocks until that is done.
     ///

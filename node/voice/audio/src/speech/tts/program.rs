@@ -44,7 +44,6 @@ const BOUNDS: [(Resource, u64); 6] = [
     (Resource::Core, 0),
 ];
 
-/// The command line of the program.
 pub(super) struct TtsCommand(String);
 
 /// A program that runs. It ends with this value, and so does everything that it has started.

@@ -87,12 +87,10 @@ impl MediaSession {
         });
     }
 
-    /// Both sides have agreed on keys.
     pub fn set_dtls_keys(&mut self, keys: SrtpKeys) {
         self.browser_keys = Some(keys);
     }
 
-    /// The keys on which a browser has agreed.
     pub fn dtls_keys(&self) -> Option<SrtpKeys> {
         self.browser_keys
     }

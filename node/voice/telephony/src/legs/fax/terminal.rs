@@ -26,7 +26,6 @@ const TRIES: u32 = 6;
 /// The receiver usually offers T.38, so a sender leaves it this long.
 const SENDER_DELAY: Duration = Duration::from_millis(1_500);
 
-/// The leg ends at the modem.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaxTerminal {
     allows_t38: bool,

@@ -28,10 +28,8 @@ const SERVERS_MAX: usize = 16;
 const ADDRESSES_MAX: usize = 8;
 const NO_ADDRESS: &str = "no A or AAAA record";
 
-/// The servers of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Servers {
-    /// How they are called.
     pub(super) protocol: Protocol,
     /// The first priority first.
     list: Vec<Server>,
@@ -67,7 +65,6 @@ impl Servers {
     }
 }
 
-/// The answer of name servers about a host.
 pub(super) struct DnsAnswer {
     pub(super) servers: Servers,
     /// How long that holds: the shortest lifetime of the records. `None` if it has to be asked again

@@ -15,7 +15,6 @@ use super::protocol::{Action, Frame, Hello, Hint, Request};
 use super::visitor::Visitor;
 use crate::limits;
 
-/// Why a session ends.
 enum End {
     Closed,
     Refused(ApiError),
