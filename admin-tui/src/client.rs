@@ -192,6 +192,15 @@ impl Client {
         self.request(request.method(), request.target(), Some(body))
     }
 
+    /// Sends a command under a new id.
+    ///
+    /// # Errors
+    /// Any [`Failure`] of a request.
+    pub fn command(&self, action: strowger_api::Action) -> Result<Value, Failure> {
+        let id = crate::cli::command_id();
+        self.send(ops::command().json(), &strowger_api::Command { id, action })
+    }
+
     /// As [`Client::call`], and also returns the JSON, to print it with the fields that `R` lacks.
     ///
     /// # Errors

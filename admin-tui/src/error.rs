@@ -150,6 +150,22 @@ impl Failure {
         }
     }
 
+    /// The HTTP status, if the node responded with an error.
+    pub fn status(&self) -> Option<u16> {
+        match self {
+            Self::Answered { status, .. } => *status,
+            _ => None,
+        }
+    }
+
+    /// One line for a screen that already shows the node: without places and URLs.
+    pub fn summary(&self) -> String {
+        format_problem(&Problem {
+            place: None,
+            ..self.problem()
+        })
+    }
+
     /// The problem in the form shown to operators.
     pub fn problem(&self) -> Problem {
         match self {
@@ -259,16 +275,6 @@ pub fn format_problem(problem: &Problem) -> String {
     for part in [&problem.place, &problem.next].into_iter().flatten() {
         text.push_str("; ");
         text.push_str(part);
-    }
-    crate::text::sanitise(&text).into_owned()
-}
-
-/// The same for a screen that shows which node is asked: without places and URLs.
-pub fn format_problem_short(problem: &Problem) -> String {
-    let mut text = format!("{} {}", problem.code, problem.what);
-    if let Some(next) = &problem.next {
-        text.push_str("; ");
-        text.push_str(next);
     }
     crate::text::sanitise(&text).into_owned()
 }

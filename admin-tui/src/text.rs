@@ -226,6 +226,19 @@ pub fn time_of_day(time: &str, zone: &jiff::tz::TimeZone) -> String {
     }
 }
 
+/// Sanitised cells, each fitted to its width, one blank apart.
+pub fn fit_row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
+    let cells = cells.into_iter().zip(widths);
+    let cells: Vec<String> = cells
+        .map(|(cell, width)| fit(&sanitise(cell), width))
+        .collect();
+    cells.join(" ")
+}
+
+pub fn non_empty(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

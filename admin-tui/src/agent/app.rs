@@ -13,6 +13,7 @@ pub use self::lead::lead_summary;
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use jiff::tz::TimeZone;
 use ratatui::layout::{Position, Rect};
+use smart_default::SmartDefault;
 use strowger_api::{
     Action, Case, CaseRequest, Desk, DeskCall, DeskMessage, DeskProduct, Faq, FieldSkipRequest,
 };
@@ -22,7 +23,7 @@ use super::desk::{DeskStage, ScriptProgress, child_outcomes};
 use super::keys::{self, AgentKeyAction};
 use super::talk::{self, WrapUpEditor};
 use super::words::{Language, Text};
-use crate::error::{self, Failure};
+use crate::error::Failure;
 use crate::text;
 
 /// The desk is read at least this often: queues change without an event for the agent.
@@ -135,11 +136,10 @@ pub struct Note {
     pub due: Option<i64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub struct App {
     /// The desk as last read.
     pub desk: Desk,
-    /// The present meaning of letters.
     pub mode: Mode,
     /// The note of the present call, or of the one before as long as the agent types it.
     pub note: Note,
@@ -156,6 +156,7 @@ pub struct App {
     /// All that belongs to the customer is shown with its fields.
     pub is_whole: bool,
     pub language: Language,
+    #[default(TimeZone::UTC)]
     pub zone: TimeZone,
     /// Places that the mouse can press, with the letter for which they stand.
     pub hits: Vec<(Rect, char)>,
@@ -185,32 +186,14 @@ pub struct App {
 impl App {
     pub fn new(language: Language, zone: TimeZone, now: i64) -> Self {
         Self {
-            desk: Desk::default(),
-            mode: Mode::Keys,
-            note: Note::default(),
-            chosen: Vec::new(),
-            followed: ScriptProgress::default(),
-            found: None,
-            talk: WrapUpEditor::default(),
-            cases: Cases::default(),
-            is_whole: false,
             language,
             zone,
-            hits: Vec::new(),
-            late: Vec::new(),
-            way_due: None,
             typed_at: now - TYPING_MS,
-            doubted: None,
             message: (String::new(), now),
-            read_until: String::new(),
-            vain_at: String::new(),
-            notice: None,
-            node: None,
             heard_at: now,
-            ahead_ms: 0,
             looked_at: now,
-            is_looking: false,
             is_due: true,
+            ..Self::default()
         }
     }
 
@@ -243,7 +226,7 @@ impl App {
                 Vec::new()
             }
             Msg::Listed(Err(failure)) => {
-                self.tell(error::format_problem_short(&failure.problem()), true, now);
+                self.show_failure(&failure, now);
                 Vec::new()
             }
             Msg::Changed => {
@@ -342,13 +325,23 @@ impl App {
         });
     }
 
+    fn show_failure(&mut self, failure: &Failure, now: i64) {
+        self.tell(failure.summary(), true, now);
+    }
+
+    /// The id of the present call; empty without one.
+    fn call_id(&self) -> String {
+        let call = self.desk.call.as_ref();
+        call.map(|call| call.id.to_string()).unwrap_or_default()
+    }
+
     fn take(&mut self, node: String, read: Result<Desk, Failure>, now: i64) -> Vec<Effect> {
         let desk = match read {
             Ok(desk) => desk,
             // The screen says itself for how long no node has answered.
             Err(Failure::NoNode { .. } | Failure::NoAnswer { .. }) => return Vec::new(),
             Err(failure) => {
-                self.tell(error::format_problem_short(&failure.problem()), true, now);
+                self.show_failure(&failure, now);
                 return Vec::new();
             }
         };
@@ -453,22 +446,18 @@ impl App {
             self.script_path_sent(action, outcome.is_ok(), is_silence, now);
         }
         // Words that nobody wants are not sent again and again. During the call, the exchange may still take them.
-        let status = match fault {
-            Some(Failure::Answered { status, .. }) => *status,
-            _ => None,
-        };
+        let status = fault.and_then(Failure::status);
         let call = self.desk.call.as_ref();
         let is_over = call.is_none_or(|call| call.id != self.note.call);
         let is_refused = is_over && matches!(status, Some(403 | 404));
         let failure = match outcome {
             Ok(()) if matches!(actions, [Action::Help { .. }]) => {
-                let words = self.say(Text::HelpCalled).to_owned();
-                return self.tell(words, false, now);
+                return self.tell(self.say(Text::HelpCalled).to_owned(), false, now);
             }
             Ok(()) => return,
             Err(failure) => failure,
         };
-        self.tell(error::format_problem_short(&failure.problem()), true, now);
+        self.show_failure(&failure, now);
         let again = now + NOTE_AGAIN_MS;
         self.lead_failed(actions, is_silence, again);
         match actions {
@@ -582,7 +571,6 @@ impl App {
             return Vec::new();
         };
         let act = *act;
-        let give = |action| vec![Effect::Give(vec![action])];
         self.mode = Mode::Keys;
         let effects = match act {
             AgentKeyAction::Who => self.customer_at(place).map(give),
@@ -648,8 +636,7 @@ impl App {
     }
 
     fn act(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
-        let (call, agent) = (call.unwrap_or_default(), self.desk.agent.clone());
+        let (call, agent) = (self.call_id(), self.desk.agent.clone());
         let action = match act {
             AgentKeyAction::Answer => Action::Answer { call },
             AgentKeyAction::NotNow => Action::Decline { call },
@@ -707,13 +694,12 @@ impl App {
             AgentKeyAction::Quit => return self.quit(),
             _ => return self.act_for_customer(act, now),
         };
-        vec![Effect::Give(vec![action])]
+        give(action)
     }
 
     /// Carries out the action for which a number or a question was typed.
     fn typed(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
-        let call = call.unwrap_or_default();
+        let call = self.call_id();
         if text.trim().is_empty() {
             return self.submit_empty(act, now);
         }
@@ -737,8 +723,12 @@ impl App {
                 timeout_ms: None,
             },
         };
-        vec![Effect::Give(vec![action])]
+        give(action)
     }
+}
+
+fn give(action: Action) -> Vec<Effect> {
+    vec![Effect::Give(vec![action])]
 }
 
 /// Lets all three talk, or calls a third party and adds it.

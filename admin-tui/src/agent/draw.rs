@@ -7,6 +7,8 @@
 mod customer;
 mod reviews;
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use ratatui::Frame;
@@ -274,12 +276,7 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     ));
     rows.push(Row::Line(facts(app, call, card), Style::new()));
     if !call.call_data.is_empty() {
-        let data: Vec<String> = call
-            .call_data
-            .iter()
-            .map(|(name, value)| format!("{name}: {value}"))
-            .collect();
-        rows.push(Row::Line(format!(" {}", data.join("   ")), look.strong()));
+        rows.push(Row::Line(pairs(&call.call_data), look.strong()));
     }
     if card.candidates.len() > 1 {
         let names = card.candidates.iter().map(|one| one.name.as_str());
@@ -287,12 +284,8 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
         let words = Text::Several.say(language);
         rows.push(Row::Line(format!(" ! {words}: {names}"), look.strong()));
     }
-    let fields = customer.into_iter().flat_map(|customer| &customer.fields);
-    let fields: Vec<String> = fields
-        .map(|(name, text)| format!("{name}: {text}"))
-        .collect();
-    if !fields.is_empty() {
-        rows.push(Row::Line(format!(" {}", fields.join("   ")), Style::new()));
+    if let Some(customer) = customer.filter(|customer| !customer.fields.is_empty()) {
+        rows.push(Row::Line(pairs(&customer.fields), Style::new()));
     }
     // Colleagues who had the caller before.
     rows.extend(call.notes.iter().map(|note| {
@@ -309,6 +302,14 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
         rows.push(Row::Line(format!(" ! {note}"), look.strong()));
     }
     rows
+}
+
+fn pairs(values: &BTreeMap<String, String>) -> String {
+    let pairs: Vec<String> = values
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}"))
+        .collect();
+    format!(" {}", pairs.join("   "))
 }
 
 /// The colleague in a consult or transfer.
@@ -566,28 +567,21 @@ fn typing(app: &App, look: AgentTheme) -> Vec<Row> {
         Row::Line(format!(" {name}: {typed}▏  ({help})"), look.strong())
     };
     match &app.mode {
-        Mode::Typing(AgentKeyAction::Search, typed) => {
-            vec![line(Text::Question, &end(typed), Text::Taken)]
-        }
-        Mode::Typing(AgentKeyAction::CaseNote, typed) => {
-            vec![line(Text::CaseNote, &end(typed), Text::Taken)]
-        }
         Mode::Typing(AgentKeyAction::CaseField, typed) => {
             vec![customer::case_field(app, typed, look)]
         }
-        Mode::Typing(AgentKeyAction::CallAgain, typed) => {
-            vec![line(Text::Time, typed, Text::Taken)]
+        Mode::Typing(act, typed) => {
+            let (name, shown) = match act {
+                AgentKeyAction::Search => (Text::Question, end(typed)),
+                AgentKeyAction::CaseNote => (Text::CaseNote, end(typed)),
+                AgentKeyAction::LeadProduct => (Text::LeadProduct, end(typed)),
+                AgentKeyAction::LeadNote => (Text::LeadNote, end(typed)),
+                AgentKeyAction::LeadNext => (Text::LeadNext, end(typed)),
+                AgentKeyAction::CallAgain => (Text::Time, typed.clone()),
+                _ => (Text::Number, typed.clone()),
+            };
+            vec![line(name, &shown, Text::Taken)]
         }
-        Mode::Typing(AgentKeyAction::LeadProduct, typed) => {
-            vec![line(Text::LeadProduct, &end(typed), Text::Taken)]
-        }
-        Mode::Typing(AgentKeyAction::LeadNote, typed) => {
-            vec![line(Text::LeadNote, &end(typed), Text::Taken)]
-        }
-        Mode::Typing(AgentKeyAction::LeadNext, typed) => {
-            vec![line(Text::LeadNext, &end(typed), Text::Taken)]
-        }
-        Mode::Typing(_, typed) => vec![line(Text::Number, typed, Text::Taken)],
         Mode::Choice(AgentKeyAction::Who) => vec![line(Text::Who, "", Text::Digit)],
         Mode::Choice(AgentKeyAction::LeadProduct) => vec![line(Text::Lead, "", Text::Digit)],
         Mode::Choice(AgentKeyAction::Pause) => vec![line(Text::Why, "", Text::Digit)],

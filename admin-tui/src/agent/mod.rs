@@ -30,10 +30,9 @@ use draw::AgentTheme;
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{Action, CasePage, CaseRequest, Command, FieldSkipRequest, ops};
+use strowger_api::{CasePage, ops};
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc::{self, Sender};
-use tokio::task::JoinHandle;
+use tokio::sync::mpsc;
 use words::Language;
 
 use crate::client::Client;
@@ -83,6 +82,9 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     tokio::spawn(feed::stream_events(client.clone(), false, told));
     tokio::spawn(feed::run_discovery(client.clone()));
+    let spawn = |client: &Client, effect| {
+        feed::spawn_request(client, &to, |client| perform(&client, effect))
+    };
     let (mut drawn, mut giving) = (0, None);
     loop {
         let msg = tokio::select! {
@@ -102,20 +104,11 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
         for effect in app.handle(msg, now()) {
             match effect {
                 Effect::Quit => is_over = true,
-                Effect::Look => look_at_desk(&client, &to),
-                Effect::Search(question) => search(&client, question, &to),
-                Effect::Products(call, words) => products(&client, &call, words, &to),
-                Effect::Open(case) => open(&client, &case, &to),
-                Effect::AllCases => list_cases(&client, &to),
-                Effect::Change(case, wish) => {
+                Effect::Change(..) | Effect::Give(_) => {
                     commands.attach(client.attached());
-                    giving = Some(change(&commands, &case, wish, &to));
+                    giving = Some(spawn(&commands, effect));
                 }
-                Effect::SkipFields(agent, skip) => skip_fields(&client, &agent, skip, &to),
-                Effect::Give(actions) => {
-                    commands.attach(client.attached());
-                    giving = Some(give(&commands, actions, &to));
-                }
+                _ => drop(spawn(&client, effect)),
             }
         }
         if is_over {
@@ -176,92 +169,42 @@ fn heard(event: &news::Msg) -> Option<Msg> {
     }
 }
 
-/// Reads the desk; the answer becomes a message.
-fn look_at_desk(client: &Client, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    tokio::task::spawn_blocking(move || {
-        let read = client.call(ops::agent_desk());
-        let node = client.endpoint(client.attached()).host;
-        // If the screen has ended, nobody needs the message.
-        let _ = to.blocking_send(Msg::Read(node, Box::new(read)));
-    });
-}
-
-/// Searches for the answer to a question; the answers become a message.
-fn search(client: &Client, question: String, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    tokio::task::spawn_blocking(move || {
-        let found = client.call(ops::faq_list().param("limit", 5).param("q", &question));
-        let _ = to.blocking_send(Msg::Found(found));
-    });
-}
-
-/// Looks for products for a lead; the answer becomes a message.
-fn products(client: &Client, call: &str, words: String, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    // A digit chooses one.
-    let request = ops::product_search()
-        .param("limit", 9)
-        .param("call", call)
-        .param("q", &words);
-    let call = call.to_owned();
-    tokio::task::spawn_blocking(move || {
-        let found = client.call(request);
-        let _ = to.blocking_send(Msg::Products(call, words, found));
-    });
-}
-
-/// Reads a case with its notes; the answer becomes a message.
-fn open(client: &Client, case: &str, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    let request = ops::case_show(case);
-    tokio::task::spawn_blocking(move || {
-        let read = client.call(request);
-        let _ = to.blocking_send(Msg::Opened(Box::new(read)));
-    });
-}
-
-/// Reads all cases of the agent; the answer becomes a message.
-fn list_cases(client: &Client, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    tokio::task::spawn_blocking(move || {
-        let read = client.call(ops::case_list().param("mine", true).param("limit", 50));
-        let cases = read.map(|page: CasePage| page.cases);
-        let _ = to.blocking_send(Msg::Listed(cases));
-    });
-}
-
-/// Changes a case; the answer becomes a message.
-fn change(client: &Client, case: &str, wish: Box<CaseRequest>, to: &Sender<Msg>) -> JoinHandle<()> {
-    let (client, to) = (client.clone(), to.clone());
-    let request = ops::case_edit(case);
-    tokio::task::spawn_blocking(move || {
-        let changed = client.send(request, &*wish);
-        let _ = to.blocking_send(Msg::Opened(Box::new(changed)));
-    })
-}
-
-/// Skips an agent's required fields; the result becomes a message.
-fn skip_fields(client: &Client, agent: &str, skip: FieldSkipRequest, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    let request = ops::agent_skip_fields(agent);
-    tokio::task::spawn_blocking(move || {
-        let result = client.send(request, &skip).map(drop);
-        let _ = to.blocking_send(Msg::Given(Vec::new(), result));
-    });
-}
-
-/// Gives commands one after the other, until one fails; the outcome becomes a message.
-fn give(client: &Client, actions: Vec<Action>, to: &Sender<Msg>) -> JoinHandle<()> {
-    let (client, to) = (client.clone(), to.clone());
-    tokio::task::spawn_blocking(move || {
-        let outcome = actions.iter().try_for_each(|action| {
-            let command = Command {
-                id: crate::cli::command_id(),
-                action: action.clone(),
-            };
-            client.send(ops::command().json(), &command).map(drop)
-        });
-        let _ = to.blocking_send(Msg::Given(actions, outcome));
-    })
+/// Sends the requests of an effect, and returns their result. Blocks.
+fn perform(client: &Client, effect: Effect) -> Msg {
+    match effect {
+        Effect::Look => {
+            let read = client.call(ops::agent_desk());
+            Msg::Read(client.endpoint(client.attached()).host, Box::new(read))
+        }
+        Effect::Search(question) => {
+            Msg::Found(client.call(ops::faq_list().param("limit", 5).param("q", &question)))
+        }
+        Effect::Products(call, words) => {
+            // A digit chooses one.
+            let request = ops::product_search()
+                .param("limit", 9)
+                .param("call", &call)
+                .param("q", &words);
+            Msg::Products(call, words, client.call(request))
+        }
+        Effect::Open(case) => Msg::Opened(Box::new(client.call(ops::case_show(&case)))),
+        Effect::AllCases => {
+            let page = client.call(ops::case_list().param("mine", true).param("limit", 50));
+            Msg::Listed(page.map(|page: CasePage| page.cases))
+        }
+        Effect::Change(case, wish) => {
+            Msg::Opened(Box::new(client.send(ops::case_edit(&case), &*wish)))
+        }
+        Effect::SkipFields(agent, skip) => {
+            let result = client.send(ops::agent_skip_fields(&agent), &skip);
+            Msg::Given(Vec::new(), result.map(drop))
+        }
+        Effect::Give(actions) => {
+            let outcome = actions
+                .iter()
+                .try_for_each(|action| client.command(action.clone()).map(drop));
+            Msg::Given(actions, outcome)
+        }
+        Effect::Quit => Msg::End,
+    }
 }

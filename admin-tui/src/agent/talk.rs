@@ -86,10 +86,8 @@ impl WrapUpEditor {
             return last;
         }
         let draft = desk.draft.as_ref().filter(|draft| draft.call == call);
-        (self.case, self.next) = match draft {
-            Some(draft) => (draft.case.clone(), draft.next.clone()),
-            None => (None, None),
-        };
+        self.case = draft.and_then(|draft| draft.case.clone());
+        self.next = draft.and_then(|draft| draft.next.clone());
         last
     }
 
@@ -100,14 +98,13 @@ impl WrapUpEditor {
         if draft.is_some() {
             self.settled_at = i64::MAX;
         }
-        let asked = self.asked.as_mut().and_then(|asked| {
+        let answer = self.asked.as_mut().and_then(|asked| {
             asked.due.take_if(is_due)?;
-            Some((asked.field.name.clone(), asked.text.clone()))
-        });
-        let answer = asked.map(|(field, value)| Action::KeyField {
-            call: self.call.clone(),
-            field,
-            value,
+            Some(Action::KeyField {
+                call: self.call.clone(),
+                field: asked.field.name.clone(),
+                value: asked.text.clone(),
+            })
         });
         draft.into_iter().chain(answer).collect()
     }

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Agent};
 
-use super::app::{App, Effect, Mode, Notice};
+use super::app::{App, Effect, Mode};
 use super::ask::{
     CustomerAction, InputPrompt, PhoneAction, PromptChoice, PromptInputMode, PromptPurpose,
     PromptReply,
@@ -31,7 +31,7 @@ use super::resource::invocation::{Invocation, OperationRequest};
 use super::target::{Target, TargetKind};
 use super::views::{agent_label, breadcrumb, target_name};
 use super::words::english;
-use crate::error::{self, Failure};
+use crate::error::Failure;
 use crate::text;
 
 /// A priority above all others; the exchange cuts it to the highest there is.
@@ -65,6 +65,13 @@ pub struct UserAction {
     pub back: Option<WriteRequest>,
 }
 
+impl UserAction {
+    fn new(what: &str, order: WriteRequest, back: Option<WriteRequest>) -> Self {
+        let what = text::sanitise(what).into_owned();
+        Self { what, order, back }
+    }
+}
+
 /// The effect of a key.
 pub(super) enum Plan {
     /// It is done at once.
@@ -89,12 +96,19 @@ pub(super) enum Plan {
     No(String),
 }
 
-fn deed(what: String, action: Action, back: Option<Action>) -> UserAction {
-    UserAction {
-        what: text::sanitise(&what).into_owned(),
-        order: WriteRequest::Command(action),
-        back: back.map(WriteRequest::Command),
+impl Plan {
+    fn confirm_if(needs_confirmation: bool, action: UserAction) -> Self {
+        if needs_confirmation {
+            Self::Sure(action)
+        } else {
+            Self::Now(action)
+        }
     }
+}
+
+fn deed(what: String, action: Action, back: Option<Action>) -> UserAction {
+    let back = back.map(WriteRequest::Command);
+    UserAction::new(&what, WriteRequest::Command(action), back)
 }
 
 /// True for a command that is carried out only after a yes, also if it takes another one back.
@@ -153,10 +167,7 @@ impl App {
             Plan::Invoke(invocation) => return self.invoke(*invocation),
             Plan::Show(target) => self.open_page(target),
             Plan::Link(call) => return vec![Effect::Link(call)],
-            Plan::No(text) => {
-                let text = text::sanitise(&text).into_owned();
-                self.notice = Some(Notice { text, is_bad: true });
-            }
+            Plan::No(text) => self.show_error(text::sanitise(&text).into_owned()),
         }
         Vec::new()
     }
@@ -181,13 +192,7 @@ impl App {
             }
             PromptPurpose::Phone(wanted) => {
                 self.phone = Some(answer).filter(|answer| !answer.is_empty());
-                match wanted {
-                    Some(wanted) => {
-                        let plan = self.at_phone(wanted);
-                        self.follow(plan)
-                    }
-                    None => Vec::new(),
-                }
+                wanted.map_or_else(Vec::new, |wanted| self.follow(self.at_phone(wanted)))
             }
             PromptPurpose::Time(view) => {
                 self.go_to_time(view, &answer);
@@ -197,10 +202,7 @@ impl App {
                 self.show_team(&answer);
                 Vec::new()
             }
-            then => {
-                let plan = self.answered(then, answer);
-                self.follow(plan)
-            }
+            then => self.follow(self.answered(then, answer)),
         }
     }
 
@@ -213,17 +215,12 @@ impl App {
         let last = self.last.take();
         let back = last.as_ref().and_then(|last| last.back.clone());
         let (Some(last), Some(back)) = (last, back) else {
-            let text = self.translations().translate("nothing to undo").to_owned();
-            return self.follow(Plan::No(text));
+            return self.follow(self.refuse(english("nothing to undo")));
         };
         let values = [("deed", last.what.as_str())];
         let what = self.translations().format("undo: {deed}", &values);
         let is_harmful = is_harmful(&back) || is_forgotten;
-        let undoing = UserAction {
-            what,
-            order: back,
-            back: None,
-        };
+        let undoing = UserAction::new(&what, back, None);
         if is_harmful {
             // After a no, it can still be taken back.
             self.last = Some(last);
@@ -240,14 +237,7 @@ impl App {
     ) {
         match outcome {
             Ok(()) => (self.last, self.done_at, self.marks.undo) = (Some(deed), Some(now), None),
-            Err(failure) => {
-                let text = format!(
-                    "{}: {}",
-                    deed.what,
-                    error::format_problem_short(&failure.problem())
-                );
-                self.notice = Some(Notice { text, is_bad: true });
-            }
+            Err(failure) => self.show_error(format!("{}: {}", deed.what, failure.summary())),
         }
     }
 
@@ -304,19 +294,22 @@ impl App {
         }
     }
 
+    fn refuse(&self, why: &str) -> Plan {
+        Plan::No(self.translations().translate(why).to_owned())
+    }
+
+    /// Translates texts that have the target's name in the place of `{placeholder}`.
+    fn formatter(&self, placeholder: &'static str, target: &Target) -> impl Fn(&str) -> String {
+        let name = target_name(&self.model, target);
+        move |text| self.translations().format(text, &[(placeholder, &name)])
+    }
+
     fn no_plan(&self) -> Plan {
-        Plan::No(
-            self.translations()
-                .translate("action not available here")
-                .to_owned(),
-        )
+        self.refuse(english("action not available here"))
     }
 
     fn plan_for_call(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.translations();
-        let call = target.id.clone();
-        let who = target_name(&self.model, target);
-        let with = |text: &str| words.format(text, &[("call", who.as_str())]);
+        let (call, with) = (target.id.clone(), self.formatter("call", target));
         match verb {
             Verb::First => {
                 let waits = self.model.board.callers.iter().find(|one| one.call == call);
@@ -434,14 +427,9 @@ impl App {
                     mode: Some(mode.to_owned()),
                     whisper_to: None,
                 };
-                let deed = deed(what, action, None);
                 // The agent is let go, and the customer may hear the user.
                 let is_heard = matches!(mode, "join" | "take_over");
-                if is_heard {
-                    Plan::Sure(deed)
-                } else {
-                    Plan::Now(deed)
-                }
+                Plan::confirm_if(is_heard, deed(what, action, None))
             }
             PhoneAction::Recording(call) => {
                 let who = name(TargetKind::Call, &call);
@@ -473,7 +461,7 @@ impl App {
     fn plan_for_customer(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.translations();
         let who = target_name(&self.model, target);
-        let with = |text: &str| words.format(text, &[("who", who.as_str())]);
+        let with = |text: &str| words.format(text, &[("who", &who)]);
         let id = target.id.clone();
         match (target.kind, verb) {
             (TargetKind::Callback, Verb::Cancel) => {
@@ -540,7 +528,7 @@ impl App {
     fn plan_to_know(&self, target: &Target) -> Plan {
         let open = self.opened.last().map(|page| &page.target);
         if open == Some(target) {
-            return Plan::No(self.translations().translate("loading…").to_owned());
+            return self.refuse(english("loading…"));
         }
         Plan::Show(target.clone())
     }
@@ -551,7 +539,7 @@ impl App {
         match verb {
             Verb::Hear => self.at_phone(PhoneAction::Message(id.to_owned())),
             Verb::Give => {
-                let text = words.format("assign {message} to whom?", &[("message", who.as_str())]);
+                let text = words.format("assign {message} to whom?", &[("message", &who)]);
                 let items = self.model.mailboxes.iter().map(|mailbox| {
                     let mut agents = self.model.agents.iter();
                     let owner = agents.find(|one| one.extension.as_ref() == Some(&mailbox.name));
@@ -565,11 +553,11 @@ impl App {
                 let then = PromptPurpose::Give(id.to_owned());
                 Plan::Ask(InputPrompt::choice(text, then, items.collect()))
             }
-            Verb::Delete => Plan::Sure(UserAction {
-                what: words.format("delete {message}", &[("message", who.as_str())]),
-                order: WriteRequest::call(ops::mailbox_delete(id)),
-                back: None,
-            }),
+            Verb::Delete => {
+                let what = words.format("delete {message}", &[("message", &who)]);
+                let order = WriteRequest::call(ops::mailbox_delete(id));
+                Plan::Sure(UserAction::new(&what, order, None))
+            }
             _ => self.no_plan(),
         }
     }
@@ -578,7 +566,7 @@ impl App {
         let words = self.translations();
         let id = target.id.clone();
         let who = target_name(&self.model, target);
-        let with = |text: &str| words.format(text, &[("who", who.as_str())]);
+        let with = |text: &str| words.format(text, &[("who", &who)]);
         match (target.kind, verb) {
             (TargetKind::Phone, Verb::Forward) => {
                 let text = with("forward {who} to which number? Leave empty to clear all");
@@ -637,11 +625,7 @@ impl App {
                 let known = known.find(|one| one.name == id);
                 let by_hand = known.is_some_and(|one| one.overridden_until_at.is_some());
                 let deed = deed(with("clear override of {who}"), follow_site(id), None);
-                if by_hand {
-                    Plan::Sure(deed)
-                } else {
-                    Plan::Now(deed)
-                }
+                Plan::confirm_if(by_hand, deed)
             }
             _ => self.no_plan(),
         }
@@ -702,13 +686,8 @@ impl App {
                     unreachable: None,
                     no_answer_s: None,
                 };
-                let deed = deed(what, action, None);
                 // An empty answer is easily given, and nobody remembers the numbers.
-                if ends_all {
-                    Plan::Sure(deed)
-                } else {
-                    Plan::Now(deed)
-                }
+                Plan::confirm_if(ends_all, deed(what, action, None))
             }
             PromptPurpose::Give(message) => {
                 let who = name(TargetKind::Message, &message);
@@ -716,21 +695,16 @@ impl App {
                     "assign {message} to {to}",
                     &[("message", who.as_str()), ("to", answer.as_str())],
                 );
-                Plan::Now(UserAction {
-                    what,
-                    order: WriteRequest::send(
-                        ops::mailbox_forward(&message),
-                        json!({ "to": answer }),
-                    ),
-                    back: None,
-                })
+                let order =
+                    WriteRequest::send(ops::mailbox_forward(&message), json!({ "to": answer }));
+                Plan::Now(UserAction::new(&what, order, None))
             }
             PromptPurpose::Message(_) if answer.trim().is_empty() => {
-                Plan::No(words.translate("no text entered").to_owned())
+                self.refuse(english("no text entered"))
             }
             PromptPurpose::Message(agent) => {
                 let who = name(TargetKind::Agent, &agent);
-                let what = words.format("send message to {who}", &[("who", who.as_str())]);
+                let what = words.format("send message to {who}", &[("who", who)]);
                 let text = answer;
                 Plan::Now(deed(what, Action::Message { agent, text }, None))
             }
@@ -753,11 +727,7 @@ impl App {
                 Plan::Now(deed(what, action, None))
             }
             PromptPurpose::Hours { hours, open } => match text::duration_s(&answer) {
-                Err(_) => Plan::No(
-                    words
-                        .translate("invalid duration: use e.g. 30m, 2h or 1d")
-                        .to_owned(),
-                ),
+                Err(_) => self.refuse(english("invalid duration: use e.g. 30m, 2h or 1d")),
                 Ok(seconds) => {
                     let text = if open {
                         english("open {hours} for {time}")
@@ -832,9 +802,6 @@ fn follow_site(hours: String) -> Action {
 }
 
 fn play(what: String, request: Request<Value, ops::PlaybackTarget>, at: &str) -> UserAction {
-    UserAction {
-        what,
-        order: WriteRequest::send(request, json!({ "at": at })),
-        back: None,
-    }
+    let order = WriteRequest::send(request, json!({ "at": at }));
+    UserAction::new(&what, order, None)
 }

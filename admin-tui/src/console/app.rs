@@ -32,7 +32,7 @@ use super::view::{Pane, View};
 use super::views::{self, Line, ViewContext};
 use super::words::{Languages, Translations};
 use crate::endpoint::Endpoint;
-use crate::error::{self, Failure};
+use crate::error::Failure;
 use crate::limits;
 
 /// For so long the screen says what was done last.
@@ -126,7 +126,6 @@ pub struct ClusterConnection {
 #[derive(Clone, Debug)]
 pub struct DetailPage {
     pub target: Target,
-    /// The selected line.
     pub selection: Selection,
 }
 
@@ -154,7 +153,6 @@ pub struct App {
     /// The part of the first screen in which keys move.
     #[default(Pane::Queues)]
     pub part: Pane,
-    /// The present meaning of keys.
     #[default(Mode::Browse)]
     pub mode: Mode,
     /// Things that were opened, each from the one before.
@@ -173,7 +171,6 @@ pub struct App {
     pub has_browser: bool,
     /// Keys that change something have no effect.
     pub is_read_only: bool,
-    /// The threshold bell.
     pub bell: super::bell::Bell,
     /// The last deed that was done.
     pub last: Option<UserAction>,
@@ -240,14 +237,8 @@ impl App {
                 Vec::new()
             }
             Msg::Missed(topic, failure) => {
-                let why = error::format_problem_short(&failure.problem());
-                if matches!(
-                    &failure,
-                    Failure::Answered {
-                        status: Some(400..=499),
-                        ..
-                    }
-                ) {
+                let why = failure.summary();
+                if matches!(failure.status(), Some(400..=499)) {
                     // The token may not read this, for example. That is an answer, too.
                     self.model.books.on_response(topic, now);
                     if topic == Topic::Trial {
@@ -418,6 +409,10 @@ impl App {
         };
         let place = page.selection.index(&lines).unwrap_or(0);
         Some((lines, place))
+    }
+
+    pub(super) fn show_error(&mut self, text: String) {
+        self.notice = Some(Notice { text, is_bad: true });
     }
 
     pub fn notice(&self) -> Option<&Notice> {
@@ -599,10 +594,7 @@ impl App {
 
     pub(super) fn dispatch(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         if let Some(text) = self.refusal(act, now) {
-            self.notice = Some(Notice {
-                text: text.to_owned(),
-                is_bad: true,
-            });
+            self.show_error(text.to_owned());
             return Vec::new();
         }
         match act {
@@ -639,9 +631,7 @@ impl App {
             ConsoleKeyAction::ToggleMark => self.toggle_mark(now),
             ConsoleKeyAction::MarkAll => self.toggle_all_marks(now),
             ConsoleKeyAction::DetailPane => self.hides_detail_pane = !self.hides_detail_pane,
-            ConsoleKeyAction::Turn => {
-                self.reverse_sort(self.focus());
-            }
+            ConsoleKeyAction::Turn => self.reverse_sort(self.focus()),
             ConsoleKeyAction::Help => {
                 self.help_scroll = 0;
                 self.mode = Mode::Help;
@@ -713,10 +703,9 @@ impl App {
     }
 
     fn open(&mut self, now: Instant) {
-        let Some(target) = self.intended_target(now) else {
-            return;
-        };
-        self.open_page(target);
+        if let Some(target) = self.intended_target(now) {
+            self.open_page(target);
+        }
     }
 
     /// Opens a thing, or the list that it stands for.
@@ -745,8 +734,7 @@ impl App {
             }
             TargetKind::Trial => {
                 self.model.trial = DryRunProgress::for_campaign(&target.id);
-                self.model.books.force_refresh(Topic::Trial);
-                self.refusals.remove(&Topic::Trial);
+                self.refetch(Topic::Trial);
             }
             _ => {}
         }

@@ -83,7 +83,6 @@ pub enum CustomerAction {
 pub enum PhoneAction {
     /// A live call.
     Listen {
-        /// The call.
         call: String,
         /// `listen`, `whisper`, `join` or `take_over`.
         mode: &'static str,
@@ -214,12 +213,11 @@ impl InputPrompt {
 
     pub fn push_char(&mut self, letter: char) {
         let most = match self.then {
-            PromptPurpose::Message(_) | PromptPurpose::Mark(_) => limits::MESSAGE_CHARS_MAX,
-            PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_)) => {
-                limits::NOTE_CHARS_MAX
-            }
-            PromptPurpose::Bulk(Verb::Message) => limits::MESSAGE_CHARS_MAX,
-            PromptPurpose::Bulk(Verb::Note | Verb::Settle) => limits::NOTE_CHARS_MAX,
+            PromptPurpose::Message(_)
+            | PromptPurpose::Mark(_)
+            | PromptPurpose::Bulk(Verb::Message) => limits::MESSAGE_CHARS_MAX,
+            PromptPurpose::Serve(CustomerAction::Note(_) | CustomerAction::Settle(_))
+            | PromptPurpose::Bulk(Verb::Note | Verb::Settle) => limits::NOTE_CHARS_MAX,
             _ => limits::FILTER_CHARS_MAX,
         };
         if !letter.is_control() && self.typed.chars().count() < most {

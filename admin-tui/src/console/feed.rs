@@ -5,8 +5,9 @@
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_api::{Command, ops};
+use strowger_api::ops;
 use tokio::sync::mpsc::Sender;
+use tokio::task::JoinHandle;
 
 use super::act::{UserAction, WriteRequest};
 use super::app::Msg;
@@ -22,24 +23,28 @@ use crate::error::Failure;
 use crate::stream::{EventStream, StreamItem};
 use crate::{limits, nodes};
 
-/// Sends a request; the answer becomes a message.
+/// Runs blocking requests on another thread, and sends their result as a message.
+pub fn spawn_request<M: Send + 'static>(
+    client: &Client,
+    to: &Sender<M>,
+    request: impl FnOnce(Client) -> M + Send + 'static,
+) -> JoinHandle<()> {
+    let (client, to) = (client.clone(), to.clone());
+    // If the screen has ended, nobody needs the message.
+    tokio::task::spawn_blocking(move || drop(to.blocking_send(request(client))))
+}
+
 pub fn spawn_fetch(client: &Client, mirrors: &Arc<Mirrors>, ask: FetchRequest, to: &Sender<Msg>) {
     let mirrors = Arc::clone(mirrors);
-    let (mut client, to) = (client.clone(), to.clone());
-    if ask.topic.is_slow() {
-        client = client.with_read_timeout(limits::LONG_TIMEOUT);
-    }
-    tokio::task::spawn_blocking(move || {
+    spawn_request(client, to, move |mut client| {
+        if ask.topic.is_slow() {
+            client = client.with_read_timeout(limits::LONG_TIMEOUT);
+        }
         let mirrored = mirrors.fetch(&client, &ask);
-        let msg = match mirrored.unwrap_or_else(|| fetch(&client, &ask)) {
-            Ok(answer) => {
-                let node = client.endpoint(client.attached());
-                Msg::Answered(Box::new(answer), node)
-            }
+        match mirrored.unwrap_or_else(|| fetch(&client, &ask)) {
+            Ok(answer) => Msg::Answered(Box::new(answer), client.endpoint(client.attached())),
             Err(failure) => Msg::Missed(ask.topic, failure),
-        };
-        // If the console has ended, nobody needs the message.
-        let _ = to.blocking_send(msg);
+        }
     });
 }
 
@@ -146,10 +151,7 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
         Topic::Campaigns => TopicResponse::Campaigns(client.get(path)?),
         Topic::LeadLists => TopicResponse::LeadLists(match client.get(path) {
             // Below feature level 3 there are no lists.
-            Err(Failure::Answered {
-                status: Some(404 | 409),
-                ..
-            }) => Vec::new(),
+            Err(failure) if matches!(failure.status(), Some(404 | 409)) => Vec::new(),
             lists => lists?,
         }),
         Topic::Tasks => TopicResponse::Tasks(PathResponse::new(path, client.get(path)?)),
@@ -201,13 +203,7 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
             client
         };
         let outcome = match &deed.order {
-            WriteRequest::Command(action) => {
-                let command = Command {
-                    id: crate::cli::command_id(),
-                    action: action.clone(),
-                };
-                client.send(ops::command().json(), &command)
-            }
+            WriteRequest::Command(action) => client.command(action.clone()),
             WriteRequest::Request(method, path, body) => client.request(method, path, Some(body)),
             WriteRequest::Operation(request) => {
                 let response = request.send(&client);
@@ -229,14 +225,12 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
 
 /// Makes a link to the recording of a call; it becomes a message.
 pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
-    let (client, to) = (client.clone(), to.clone());
-    tokio::task::spawn_blocking(move || {
-        let made = if call.starts_with("rev_") {
+    spawn_request(client, to, move |client| {
+        Msg::Linked(if call.starts_with("rev_") {
             Ok(crate::cli::quality::page_url(&client, &call))
         } else {
             crate::cli::create_recording_link(&client, &call).map(|(link, _)| link)
-        };
-        let _ = to.blocking_send(Msg::Linked(made));
+        })
     });
 }
 

@@ -15,7 +15,7 @@ pub use self::field::{Field, FieldKind};
 use self::site::SiteForm;
 use super::words::{Translations, english};
 use crate::cli::embedded_import::ImportKind;
-use crate::error::{self, Failure};
+use crate::error::Failure;
 
 /// The key that removes the object of a form.
 pub const REMOVE: KeyCode = KeyCode::F(8);
@@ -121,7 +121,7 @@ impl Form {
             .fields
             .iter()
             .position(|field| Some(field.key.as_str()) == key);
-        let why = error::format_problem_short(&problem);
+        let why = failure.summary();
         self.show_error(
             index.unwrap_or(self.focus),
             words.format("not saved: {why}", &[("why", &why)]),

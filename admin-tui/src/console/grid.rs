@@ -24,6 +24,13 @@ pub enum Tone {
     Dim,
 }
 
+impl Tone {
+    /// This tone if the condition holds, otherwise [`Tone::Plain`].
+    pub fn when(self, condition: bool) -> Self {
+        if condition { self } else { Self::Plain }
+    }
+}
+
 /// A cell. Its text contains no control characters.
 #[derive(Clone, Debug)]
 pub struct Cell {
@@ -54,11 +61,20 @@ pub fn optional_number_cell(value: Option<u64>) -> Cell {
     value.map_or_else(|| optional_text_cell(None), number_cell)
 }
 
+pub fn percent_cell(permille: Option<u64>) -> Cell {
+    ranked_cell(permille, super::views::percent)
+}
+
+/// A formatted number that sorts by its value.
+pub fn ranked_cell(value: Option<u64>, format: impl FnOnce(u64) -> String) -> Cell {
+    match value {
+        Some(value) => text_cell(&format(value)).with_sort_key(value),
+        None => optional_text_cell(None),
+    }
+}
+
 pub fn duration_cell(ms: Option<u64>) -> Cell {
-    ms.map_or_else(
-        || optional_text_cell(None),
-        |ms| text_cell(&text::duration(ms)).with_sort_key(ms),
-    )
+    ranked_cell(ms, text::duration)
 }
 
 impl Cell {
@@ -108,10 +124,8 @@ pub const fn priority_column(head: &'static str, min: usize) -> Column {
 /// A column of numbers at least `min` wide.
 pub const fn right(head: &'static str, min: usize) -> Column {
     Column {
-        head,
-        min,
         align: Align::Right,
-        is_vital: false,
+        ..left(head, min)
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crossterm::event::KeyCode;
 
-use super::app::{App, Mode, Notice};
+use super::app::{App, Mode};
 use super::keys::{ConsoleKeyAction, find_binding};
 use super::target::Target;
 
@@ -84,10 +84,7 @@ impl App {
             let text = self
                 .translations()
                 .translate("typing detected: wait a second, then press the key again");
-            self.notice = Some(Notice {
-                text: text.to_owned(),
-                is_bad: true,
-            });
+            self.show_error(text.to_owned());
         }
         true
     }

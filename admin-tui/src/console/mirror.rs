@@ -58,10 +58,7 @@ impl Mirrors {
         mirror.is_current = false;
         match client.get(&path) {
             // An agent's token, or a node of the previous release.
-            Err(Failure::Answered {
-                status: Some(403 | 404),
-                ..
-            }) => {
+            Err(failure) if matches!(failure.status(), Some(403 | 404)) => {
                 mirror.refused_at = Some(Instant::now());
                 None
             }

@@ -378,32 +378,25 @@ pub fn affected_topics(event: &str) -> &'static [Topic] {
     }
 }
 
-/// The latest answers.
+/// The latest response of each [`Topic`].
 #[derive(Debug, Default)]
 pub struct Model {
-    /// The content of the first screen.
     pub board: Board,
     pub agents: Vec<Agent>,
-    /// Live calls.
     pub calls: Vec<Call>,
-    /// Callers who gave up and were not reached since.
     pub unreached: Vec<AbandonedCaller>,
     pub callbacks: Vec<Callback>,
     pub mailboxes: Vec<Mailbox>,
     /// The messages of the mailbox that is open.
     pub messages: Vec<VoicemailMessage>,
-    /// Registered phones.
     pub phones: Vec<Registration>,
     pub nodes: Vec<Node>,
     pub cluster: Option<Cluster>,
     pub trunks: Vec<Trunk>,
-    /// Open conversations.
     pub conversations: Vec<api::Conversation>,
-    /// Disputed and recent quality reviews.
     pub reviews: Vec<api::ReviewSummary>,
     /// The review that was opened last.
     pub review: Option<Box<api::ReviewDetail>>,
-    /// Set-aside, failed and unknown messages.
     pub message_problems: Vec<api::MessageProblem>,
     /// The conversation that was opened last.
     pub transcript: Box<Transcript>,
@@ -412,15 +405,11 @@ pub struct Model {
     /// Schedule adherence today.
     pub adherence: Vec<api::Adherence>,
     pub hours: Vec<Hours>,
-    /// Customers that were looked for.
     pub customers: Vec<Customer>,
     /// The customer who is open.
     pub card: Option<Box<CustomerCard>>,
-    /// The records of that customer.
     pub belongings: PathResponse<Vec<CustomerRecords>>,
-    /// The cases of that customer.
     pub own_cases: PathResponse<CasePage>,
-    /// The changes of the customer or case that is open.
     pub versions: PathResponse<Vec<PastVersion>>,
     /// The call that is open and over.
     pub talk: Option<Box<Cdr>>,
@@ -432,7 +421,6 @@ pub struct Model {
     /// The case that is open.
     pub case: Option<Box<Case>>,
     pub case_kinds: Vec<CaseKind>,
-    /// Cases by kind and product.
     pub causes: CaseCauses,
     pub campaigns: Vec<Campaign>,
     /// Lead lists of the campaign that is open.
@@ -447,9 +435,7 @@ pub struct Model {
     pub steps: Box<FunnelData>,
     /// Customers of the segment that is open.
     pub members: PathResponse<Vec<Customer>>,
-    /// The operations that the user may use.
     pub permissions: Permissions,
-    /// Calls that are still to be written to a company's own system.
     pub unwritten: Vec<PendingWriteBack>,
     pub targets: (Vec<KpiTarget>, Vec<Canary>),
     /// Recordings, newest first.
@@ -623,6 +609,15 @@ impl Model {
         let known = self.task.as_deref().into_iter().chain(listed);
         let known = known.filter(|task| task.id == id);
         known.max_by(|one, other| one.changed_at.cmp(&other.changed_at))
+    }
+
+    pub fn queue(&self, name: &str) -> Option<&api::BoardQueue> {
+        self.board.queues.iter().find(|queue| queue.name == name)
+    }
+
+    /// The queue whose callers the board has.
+    pub fn shown_queue(&self) -> Option<&api::BoardQueue> {
+        self.queue(self.board.queue.as_deref()?)
     }
 
     pub fn campaign(&self, name: &str) -> Option<&Campaign> {

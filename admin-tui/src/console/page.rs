@@ -7,12 +7,20 @@ use crossterm::event::KeyCode;
 
 use self::history::{HistoryPage, HistoryPhase};
 use self::import::ImportPage;
+use super::words::english;
 
 /// A key's name and code, and the English word for what it does.
 pub type PageKey = ((&'static str, KeyCode), &'static str);
 
-const ESC: (&str, KeyCode) = ("Esc", KeyCode::Esc);
+pub const ENTER: (&str, KeyCode) = ("Enter", KeyCode::Enter);
+pub const ESC: (&str, KeyCode) = ("Esc", KeyCode::Esc);
 const YES: (&str, KeyCode) = ("y", KeyCode::Char('y'));
+pub const BACK: PageKey = (ESC, english("back"));
+pub const CANCEL: PageKey = (ESC, english("cancel"));
+pub const CONFIRM_KEYS: [PageKey; 2] = [
+    (YES, english("yes")),
+    (("n", KeyCode::Char('n')), english("no")),
+];
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Page {

@@ -5,7 +5,7 @@ use std::time::Instant;
 use strowger_api::Event;
 
 use super::act::{UserAction, WriteRequest};
-use super::app::{App, Effect, Notice};
+use super::app::{App, Effect};
 use crate::error::Failure;
 use crate::transfer::{Transfer, TransferResult};
 
@@ -68,7 +68,7 @@ impl App {
                     let words = self.translations();
                     let values = [("deed", deed.what.as_str()), ("why", words.translate(why))];
                     let text = words.format("failed: {deed}: {why}", &values);
-                    self.notice = Some(Notice { text, is_bad: true });
+                    self.show_error(text);
                 }
             }
         }
@@ -81,7 +81,7 @@ impl App {
             let text = self
                 .translations()
                 .format("result unknown, check the Calls view: {deed}", &values);
-            self.notice = Some(Notice { text, is_bad: true });
+            self.show_error(text);
         }
     }
 }

@@ -10,41 +10,31 @@ named_enum! {
     pub enum View {
         /// The first screen: what needs somebody.
         Now = "Overview",
-        /// Queues.
         Queues = "Queues",
-        /// Agents.
         Agents = "Agents",
         /// Live calls.
         Calls = "Calls",
         /// Registered phones.
         Phones = "Phones",
-        /// Nodes.
         Nodes = "Nodes",
-        /// Problems.
         Alarms = "Alarms",
-        /// Trunks.
         Trunks = "Trunks",
         /// Callers who gave up and were not reached since.
         Unreached = "Abandoned",
-        /// Mailboxes.
         Mailboxes = "Voicemail",
         /// Cases that are open.
         Cases = "Cases",
         /// Cases by kind and product: what makes people call.
         Causes = "Call reasons",
-        /// Campaigns.
         Campaigns = "Campaigns",
         /// Customers by the four steps, and by segment.
         Steps = "Customers",
-        /// Callbacks.
         Callbacks = "Callbacks",
-        /// Opening hours.
         Hours = "Business hours",
         /// Calls that are still to be written to a company's own system.
         Unwritten = "CRM write-backs",
         /// Targets and IVR canaries.
         Targets = "Targets",
-        /// Recordings of talks.
         Recordings = "Recordings",
         /// Finished calls.
         History = "Call history",
@@ -52,7 +42,6 @@ named_enum! {
         Conversations = "Conversations",
         /// The service level of each digital channel.
         Channels = "Channels",
-        /// Quality reviews.
         Reviews = "Reviews",
         /// The open generic list, or the index of all of them.
         Resources = "Resources",

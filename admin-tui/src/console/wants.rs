@@ -222,9 +222,8 @@ impl App {
         if let Some(queue) = open.next() {
             return Some(queue.id.clone());
         }
-        let queues = &self.model.board.queues;
         let chosen = self.selections.get(&Pane::Queues)?.target()?;
-        let is_there = queues.iter().any(|queue| queue.name == chosen.id);
+        let is_there = self.model.queue(&chosen.id).is_some();
         (self.view == View::Now && is_there).then(|| chosen.id.clone())
     }
 }

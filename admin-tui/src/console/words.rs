@@ -2,6 +2,7 @@
 //! translates whole sentences. A third language is a file as well: `strowger console --language FILE`.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -85,14 +86,16 @@ impl Translations {
     }
 
     /// A text in this language, with values in the places of their names in braces.
-    pub fn format(&self, english: &str, values: &[(&str, &str)]) -> String {
+    pub fn format(&self, english: &str, values: &[(&str, impl Display)]) -> String {
         let mut filled = String::new();
         let mut rest = self.translate(english);
         while let Some((before, after)) = rest.split_once('{') {
             filled.push_str(before);
             let (name, behind) = after.split_once('}').unwrap_or((after, ""));
-            let value = values.iter().find(|(own, _)| *own == name);
-            filled.push_str(value.map_or(name, |(_, value)| *value));
+            match values.iter().find(|(own, _)| *own == name) {
+                Some((_, value)) => filled.push_str(&value.to_string()),
+                None => filled.push_str(name),
+            }
             rest = behind;
         }
         filled.push_str(rest);

@@ -8,17 +8,12 @@ use super::super::talk::{self, FieldPrompt};
 use super::super::words::Text;
 use super::lead::lead_summary;
 use super::required::SKIP_REASONS;
-use super::{App, Effect, Mode};
-use crate::error::{self, Failure};
-
-fn give(action: Action) -> Vec<Effect> {
-    vec![Effect::Give(vec![action])]
-}
+use super::{App, Effect, Mode, give};
+use crate::error::Failure;
 
 impl App {
     pub(super) fn act_for_customer(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
-        let call = self.desk.call.as_ref().map(|call| call.id.to_string());
-        let call = call.unwrap_or_default();
+        let call = self.call_id();
         let answered = |result: &str| Action::Offer {
             call: call.clone(),
             result: result.to_owned(),
@@ -235,7 +230,7 @@ impl App {
         let case = match read {
             Ok(case) => case,
             Err(failure) => {
-                return self.tell(error::format_problem_short(&failure.problem()), true, now);
+                return self.show_failure(&failure, now);
             }
         };
         let last = case.notes.last();
@@ -257,11 +252,11 @@ impl App {
             _ => Vec::new(),
         };
         last.extend(self.talk.flush());
-        let last = Some(last).filter(|last| !last.is_empty());
-        last.map(Effect::Give)
-            .into_iter()
-            .chain([Effect::Quit])
-            .collect()
+        if last.is_empty() {
+            vec![Effect::Quit]
+        } else {
+            vec![Effect::Give(last), Effect::Quit]
+        }
     }
 
     pub(super) fn pick_case(&mut self, place: usize) -> Vec<Effect> {

@@ -2,12 +2,12 @@
 //! which to go on. Each is saved at once, and Esc leaves out the rest. And the answers to questions, which are counted
 //! when they are read.
 
-use strowger_api::{Action, DeskLead, DeskProduct, DueLead, Faq};
+use strowger_api::{Action, DeskProduct, DueLead, Faq};
 
 use super::super::keys::AgentKeyAction;
 use super::super::words::Text;
-use super::{App, Effect, Mode};
-use crate::error::{self, Failure};
+use super::{App, Effect, Mode, give};
+use crate::error::Failure;
 
 /// The command that saves a part of a lead.
 fn part(call: String, act: AgentKeyAction, text: String) -> Action {
@@ -47,26 +47,26 @@ impl App {
 
     /// Saves something that was chosen or typed for the lead. The call may be over by now.
     pub(super) fn write_lead(&mut self, act: AgentKeyAction, text: String) -> Vec<Effect> {
-        match act {
-            AgentKeyAction::Lead => {
-                self.mode = Mode::Typing(AgentKeyAction::LeadProduct, String::new())
-            }
-            AgentKeyAction::LeadProduct => {
-                self.begin_text(AgentKeyAction::LeadNote, |lead| lead.note.clone())
-            }
-            AgentKeyAction::LeadNote => {
-                self.begin_text(AgentKeyAction::LeadNext, |lead| lead.next.clone())
-            }
-            _ => {}
-        }
-        vec![Effect::Give(vec![part(self.note.call.clone(), act, text)])]
+        self.advance_lead(act);
+        give(part(self.note.call.clone(), act, text))
     }
 
-    /// Goes on with another text of the lead, as it is so far.
-    fn begin_text(&mut self, act: AgentKeyAction, text_of: fn(&DeskLead) -> Option<String>) {
+    /// Goes on with the part of the lead that follows `done`, prefilled with what is saved.
+    fn advance_lead(&mut self, done: AgentKeyAction) {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
-        let text = lead.and_then(text_of);
-        self.mode = Mode::Typing(act, text.unwrap_or_default());
+        let (next, text) = match done {
+            AgentKeyAction::Lead => (AgentKeyAction::LeadProduct, None),
+            AgentKeyAction::LeadProduct => (
+                AgentKeyAction::LeadNote,
+                lead.and_then(|lead| lead.note.clone()),
+            ),
+            AgentKeyAction::LeadNote => (
+                AgentKeyAction::LeadNext,
+                lead.and_then(|lead| lead.next.clone()),
+            ),
+            _ => return,
+        };
+        self.mode = Mode::Typing(next, text.unwrap_or_default());
     }
 
     /// Enter was pressed and nothing was typed. A lead goes on without a product, and without a note, and a case without
@@ -74,12 +74,7 @@ impl App {
     pub(super) fn submit_empty(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         match act {
             AgentKeyAction::CaseField => self.write_case_field(String::new(), now),
-            AgentKeyAction::LeadProduct => {
-                self.begin_text(AgentKeyAction::LeadNote, |lead| lead.note.clone())
-            }
-            AgentKeyAction::LeadNote => {
-                self.begin_text(AgentKeyAction::LeadNext, |lead| lead.next.clone())
-            }
+            AgentKeyAction::LeadProduct | AgentKeyAction::LeadNote => self.advance_lead(act),
             _ => {}
         }
         Vec::new()
@@ -106,7 +101,7 @@ impl App {
                     return Vec::new();
                 }
             },
-            Err(failure) => error::format_problem_short(&failure.problem()),
+            Err(failure) => failure.summary(),
         };
         self.tell(why, true, now);
         self.mode = Mode::Typing(AgentKeyAction::LeadProduct, words);
@@ -164,7 +159,7 @@ impl App {
         let found = match found {
             Ok(found) => found,
             Err(failure) => {
-                self.tell(error::format_problem_short(&failure.problem()), true, now);
+                self.show_failure(&failure, now);
                 return Vec::new();
             }
         };

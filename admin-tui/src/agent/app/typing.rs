@@ -89,8 +89,7 @@ impl App {
     /// A key that does something by itself, unless it belongs to a text.
     pub(super) fn press_shortcut(&mut self, letter: char, now: i64) -> Vec<Effect> {
         if letter == '?' {
-            let words = self.say(Text::KeysAbove).to_owned();
-            self.tell(words, false, now);
+            self.tell(self.say(Text::KeysAbove).to_owned(), false, now);
         }
         if self.is_typed(letter, now) {
             return Vec::new();
@@ -126,8 +125,7 @@ impl App {
             ('q', _) => Text::TypedQuit,
             _ => Text::TypedKey,
         };
-        let words = self.say(question).to_owned();
-        self.tell(words, false, now);
+        self.tell(self.say(question).to_owned(), false, now);
         true
     }
 

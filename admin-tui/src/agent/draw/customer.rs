@@ -2,7 +2,7 @@
 //! purchases; and between calls the agent's own cases and leads, and why there is no next call for a campaign.
 
 use ratatui::style::Style;
-use strowger_api::{Case, ComputedValue, Desk, DeskRecord, DeskTask};
+use strowger_api::{Case, ComputedValue, DeskRecord, DeskTask};
 
 use super::super::app::{App, Mode, lead_summary};
 use super::super::cases::{due_at, is_overdue};
@@ -11,14 +11,14 @@ use super::super::keys::{self, AgentKeyAction};
 use super::super::talk::{case_label, open_cases};
 use super::super::words::Text;
 use super::{AgentTheme, Row, moment, rule};
-use crate::text::{sanitise, width};
+use crate::text::{non_empty, sanitise, width};
 
 /// Cases that digits can choose.
 const DIGITS: usize = 9;
 
 /// The keys among these that are there now, with their words.
-fn keys_of(desk: &Desk, app: &App, acts: &[AgentKeyAction]) -> Vec<(char, String)> {
-    let keys = keys::available_keys(desk).filter(|key| acts.contains(&key.act));
+fn keys_of(app: &App, acts: &[AgentKeyAction]) -> Vec<(char, String)> {
+    let keys = keys::available_keys(&app.desk).filter(|key| acts.contains(&key.act));
     let keys = keys.map(|key| {
         let word = key.word.say(app.language);
         (key.letter, format!("[{} {word}]", key.letter))
@@ -45,25 +45,14 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
             _ => format!(" ({})", Text::Declined.say(app.language)),
         });
         let text = format!(" ➜ {}{}", offer.text, given.unwrap_or_default());
-        let keys = keys_of(
-            desk,
-            app,
-            &[AgentKeyAction::Taken, AgentKeyAction::Declined],
-        );
+        let keys = keys_of(app, &[AgentKeyAction::Taken, AgentKeyAction::Declined]);
         rows.extend(told(text, keys, columns));
     }
     let missing = standing.and_then(|standing| standing.missing.first());
     let is_asking = matches!(app.mode, Mode::Missing | Mode::Choice(AgentKeyAction::Fill));
     if let Some(missing) = missing.filter(|_| !is_asking) {
-        let text = match missing.ask.as_str() {
-            "" => format!(" ? {}", missing.title),
-            ask => format!(" ? {ask}"),
-        };
-        rows.extend(told(
-            text,
-            keys_of(desk, app, &[AgentKeyAction::Fill]),
-            columns,
-        ));
+        let text = format!(" ? {}", non_empty(&missing.ask).unwrap_or(&missing.title));
+        rows.extend(told(text, keys_of(app, &[AgentKeyAction::Fill]), columns));
     }
     let known = standing.and_then(|standing| standing.unconfirmed.first());
     if let Some(known) = known.filter(|_| !is_asking) {
@@ -78,7 +67,7 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
             Some(_) => &[AgentKeyAction::Confirm][..],
             None => &[AgentKeyAction::Confirm, AgentKeyAction::Fill][..],
         };
-        rows.extend(told(text, keys_of(desk, app, acts), columns));
+        rows.extend(told(text, keys_of(app, acts), columns));
     }
     let segments = standing.into_iter().flat_map(|one| &one.segments);
     let values = standing.into_iter().flat_map(|one| &one.values);
@@ -153,10 +142,7 @@ fn worth(value: &ComputedValue) -> Option<String> {
 }
 
 fn campaign(app: &App, task: &DeskTask) -> String {
-    let title = match task.title.as_str() {
-        "" => task.campaign.as_str(),
-        title => title,
-    };
+    let title = non_empty(&task.title).unwrap_or(&task.campaign);
     let again = task.again_at.as_ref().map(|at| will_be_called(app, at));
     let parts = [
         Some(title.to_owned()),
@@ -215,10 +201,7 @@ pub(super) fn question(app: &App, look: AgentTheme) -> Row {
     let Some(asked) = &app.talk.asked else {
         return Row::Line(String::new(), look.strong());
     };
-    let question = match asked.field.ask.as_str() {
-        "" => asked.field.title.as_str(),
-        ask => ask,
-    };
+    let question = non_empty(&asked.field.ask).unwrap_or(&asked.field.title);
     let help = match app.mode {
         Mode::Missing => Text::Typed,
         _ => Text::Digit,
@@ -276,7 +259,7 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     for record in records {
         // The key stands at the first one.
         let keys = match rows.is_empty() {
-            true => keys_of(&app.desk, app, &[AgentKeyAction::Records]),
+            true => keys_of(app, &[AgentKeyAction::Records]),
             false => Vec::new(),
         };
         rows.extend(told(line(record), keys, columns));

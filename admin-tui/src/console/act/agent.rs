@@ -12,9 +12,7 @@ use crate::console::words::english;
 
 impl App {
     pub(super) fn plan_for_agent(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.translations();
-        let agent = target.id.clone();
-        let who = target_name(&self.model, target);
+        let (agent, with) = (target.id.clone(), self.formatter("who", target));
         let known = self.model.agent(&agent);
         let reason = known.and_then(|one| {
             let is_paused = one.state == "paused";
@@ -29,7 +27,7 @@ impl App {
                 if items.is_empty() {
                     return Plan::Sure(self.pause(&agent, "supervisor"));
                 }
-                let text = words.format("Not ready reason for {who}", &[("who", who.as_str())]);
+                let text = with("Not ready reason for {who}");
                 Plan::Ask(InputPrompt::choice(
                     text,
                     PromptPurpose::Pause(agent),
@@ -41,11 +39,11 @@ impl App {
                     agent: agent.clone(),
                     reason,
                 });
-                let what = words.format("set {who} to Ready", &[("who", who.as_str())]);
+                let what = with("set {who} to Ready");
                 Plan::Now(deed(what, Action::AgentReady { agent }, back))
             }
             Verb::SignIn => {
-                let what = words.format("sign {who} in", &[("who", who.as_str())]);
+                let what = with("sign {who} in");
                 let back = Action::AgentSignOut {
                     agent: agent.clone(),
                 };
@@ -56,7 +54,7 @@ impl App {
                 Plan::Now(deed(what, action, Some(back)))
             }
             Verb::SignOut => {
-                let what = words.format("sign {who} out", &[("who", who.as_str())]);
+                let what = with("sign {who} out");
                 let back = Action::AgentSignIn {
                     agent: agent.clone(),
                     extension: known.and_then(|one| one.extension.clone()),
@@ -64,15 +62,12 @@ impl App {
                 Plan::Sure(deed(what, Action::AgentSignOut { agent }, Some(back)))
             }
             Verb::Message => {
-                let text = words.format("message to {who}", &[("who", who.as_str())]);
+                let text = with("message to {who}");
                 let then = PromptPurpose::Message(agent);
                 Plan::Ask(InputPrompt::free_text(text, then))
             }
             Verb::HelpSeen => {
-                let what = words.format(
-                    "acknowledge help request from {who}",
-                    &[("who", who.as_str())],
-                );
+                let what = with("acknowledge help request from {who}");
                 Plan::Now(deed(what, Action::HelpSeen { agent }, None))
             }
             _ => {
@@ -80,9 +75,7 @@ impl App {
                 let call = known.and_then(|one| one.call.clone());
                 match call.or_else(|| noticed.and_then(|one| one.call.clone())) {
                     Some(call) => self.plan_for_call(verb, &Target::new(TargetKind::Call, &call)),
-                    None => {
-                        Plan::No(words.format("{who} is not on a call", &[("who", who.as_str())]))
-                    }
+                    None => Plan::No(with("{who} is not on a call")),
                 }
             }
         }

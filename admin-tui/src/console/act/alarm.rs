@@ -6,19 +6,19 @@ use super::{Plan, UserAction, WriteRequest};
 use crate::console::app::App;
 use crate::console::target::Target;
 use crate::console::views::unacknowledged;
+use crate::console::words::english;
 
 impl App {
     /// Asks first, because an acknowledgement cannot be undone.
     pub(super) fn plan_to_acknowledge(&self, target: &Target) -> Plan {
-        let words = self.translations();
         let Some(alarm) = unacknowledged(&self.model, target) else {
-            return Plan::No(words.translate("no alarm to acknowledge here").to_owned());
+            return self.refuse(english("no alarm to acknowledge here"));
         };
         let code = ops::percent_encode(&alarm.code);
-        Plan::Sure(UserAction {
-            what: words.format("acknowledge alarm {code}", &[("code", code.as_str())]),
-            order: WriteRequest::call(ops::alarm_acknowledge(&alarm.code)),
-            back: None,
-        })
+        let what = self
+            .translations()
+            .format("acknowledge alarm {code}", &[("code", code)]);
+        let order = WriteRequest::call(ops::alarm_acknowledge(&alarm.code));
+        Plan::Sure(UserAction::new(&what, order, None))
     }
 }

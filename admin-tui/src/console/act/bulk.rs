@@ -18,7 +18,8 @@ use crate::console::need::key_priority;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::target_name;
-use crate::error::{self, Exit, Failure};
+use crate::console::words::english;
+use crate::error::{Exit, Failure};
 use crate::text;
 
 /// The error code of the command rate limit.
@@ -216,14 +217,7 @@ impl App {
         let (action, state) = match plan {
             Plan::Now(action) | Plan::Sure(action) => (Some(action), StepState::Pending),
             Plan::No(why) => (None, StepState::Skipped(why)),
-            _ => (
-                None,
-                StepState::Skipped(
-                    self.translations()
-                        .translate("action not available here")
-                        .to_owned(),
-                ),
-            ),
+            _ => return self.bulk_step(targets, self.no_plan()),
         };
         let rows = targets
             .iter()
@@ -312,7 +306,7 @@ impl App {
                 step.state = StepState::Pending;
                 return Some(Vec::new());
             }
-            Err(failure) => StepState::Failed(error::format_problem_short(&failure.problem())),
+            Err(failure) => StepState::Failed(failure.summary()),
         };
         // Every remaining row would wait for the same timeout.
         if outcome
@@ -386,14 +380,9 @@ impl App {
                 ..
             }) = &step.action
             {
-                let action = UserAction {
-                    what: undoing(what),
-                    order: back.clone(),
-                    back: None,
-                };
                 reversal.push(Step {
                     rows: step.rows.clone(),
-                    action: Some(action),
+                    action: Some(UserAction::new(&undoing(what), back.clone(), None)),
                     state: StepState::Pending,
                 });
             }
@@ -407,7 +396,7 @@ impl App {
     }
 
     pub(super) fn no_change(&self) -> Plan {
-        Plan::No(self.translations().translate("no change needed").to_owned())
+        self.refuse(english("no change needed"))
     }
 
     /// True if the row is in the verb's target state already. Undoing a no-op would change that state.

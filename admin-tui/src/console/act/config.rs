@@ -20,7 +20,7 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
 use crate::console::views::{agent_label, target_name};
 use crate::console::words::english;
-use crate::error::{self, Failure};
+use crate::error::Failure;
 use crate::text;
 
 const LOAN_S: u64 = 3_600;
@@ -175,11 +175,8 @@ impl App {
                 queue.map_or_else(|| self.no_plan(), |queue| Plan::Form(Job::Lend(queue)))
             }
             (Verb::Invite, _) => {
-                let who = target_name(&self.model, target);
-                let text = words.format(
-                    "invite {who}? This resets an existing login",
-                    &[("who", &who)],
-                );
+                let with = self.formatter("who", target);
+                let text = with("invite {who}? This resets an existing login");
                 ask(
                     text,
                     Choice::Invite(id),
@@ -199,11 +196,7 @@ impl App {
     /// Opens the form of an object, or of a new one.
     pub(in crate::console) fn plan_form(&self, section: &str, name: Option<String>) -> Plan {
         if !self.may_configure(section, name.is_none()) {
-            return Plan::No(
-                self.translations()
-                    .translate("this setting needs an administrator")
-                    .to_owned(),
-            );
+            return self.refuse(english("this setting needs an administrator"));
         }
         Plan::Form(Job::Open(section.to_owned(), name))
     }
@@ -235,10 +228,11 @@ impl App {
         let items = agents.iter().map(|agent| {
             let who = text::fit(&agent_label(agent.name.as_deref(), &agent.id), 24);
             let state = if agent.state == "ready" {
-                self.translations().translate("ready")
+                english("ready")
             } else {
-                self.translations().translate("unavailable")
+                english("unavailable")
             };
+            let state = self.translations().translate(state);
             item(
                 &agent.id,
                 &format!("{who} {} {}", text::fit(state, 12), agent.queues.join(", ")),
@@ -322,17 +316,18 @@ impl App {
 
     fn plan_removal(&self, site: &SiteForm, form: &Form) -> Plan {
         let edit = json!({ "op": "delete", "section": site.section.name, "name": site.name(form) });
-        Plan::Sure(UserAction {
-            what: self.translations().format(
-                "remove {object}",
-                &[("object", &text::sanitise(&form.title))],
-            ),
-            order: WriteRequest::send(
-                ops::site_edit(),
-                json!({ "edits": [edit], "base": site.version }),
-            ),
-            back: Some(rollback(site.version + 1)),
-        })
+        let what = self
+            .translations()
+            .format("remove {object}", &[("object", &form.title)]);
+        let order = WriteRequest::send(
+            ops::site_edit(),
+            json!({ "edits": [edit], "base": site.version }),
+        );
+        Plan::Sure(UserAction::new(
+            &what,
+            order,
+            Some(rollback(site.version + 1)),
+        ))
     }
 
     pub(in crate::console) fn form_outcome(
@@ -388,7 +383,7 @@ impl App {
                 return self.show_credentials(&change, invitation);
             }
             (Ok(Outcome::RolledBack(version, change)), _) => {
-                let what = words.format("roll back to version {n}", &[("n", &version.to_string())]);
+                let what = words.format("roll back to version {n}", &[("n", version)]);
                 self.record_change(&what, &change, now);
                 return self.show_credentials(&change, None);
             }
@@ -398,7 +393,7 @@ impl App {
             (outcome, Mode::Page(_)) => self.page_outcome(outcome),
             (Err(failure), Mode::Form(form)) => form.fail(&failure, words),
             (Err(failure), _) => {
-                return self.follow(Plan::No(error::format_problem_short(&failure.problem())));
+                return self.follow(Plan::No(failure.summary()));
             }
             // The user has moved on.
             (Ok(_), _) => {}
@@ -411,12 +406,9 @@ impl App {
         let version = change["version"]
             .as_u64()
             .filter(|_| change["dry_run"] == false);
-        let action = UserAction {
-            what: text::sanitise(what.trim_end()).into_owned(),
-            // It is never sent again, and its body may hold secrets.
-            order: WriteRequest::send(ops::site_edit(), Value::Null),
-            back: version.map(rollback),
-        };
+        // It is never sent again, and its body may hold secrets.
+        let order = WriteRequest::send(ops::site_edit(), Value::Null);
+        let action = UserAction::new(what.trim_end(), order, version.map(rollback));
         self.show_result(action, Ok(()), now);
         self.model.books.invalidate(&[]);
     }
@@ -464,22 +456,15 @@ impl App {
         let (mut lines, mut effects) = (Vec::new(), Vec::new());
         match invitation {
             Some(Ok(link)) => {
-                lines.push(
-                    words
-                        .translate("Send this invitation link to the agent:")
-                        .to_owned(),
-                );
-                lines.push(link.clone());
-                lines.push(
-                    words
-                        .translate("Copied to the clipboard, if your terminal allows it.")
-                        .to_owned(),
-                );
+                let send = words.translate("Send this invitation link to the agent:");
+                let copied =
+                    words.translate("Copied to the clipboard, if your terminal allows it.");
+                lines.extend([send, link.as_str(), copied].map(str::to_owned));
                 effects.push(Effect::Copy(link));
             }
             Some(Err(failure)) => lines.push(words.format(
                 "Agent saved, but not invited: {why}. Press I on the agent to retry.",
-                &[("why", &error::format_problem_short(&failure.problem()))],
+                &[("why", &failure.summary())],
             )),
             None => {}
         }

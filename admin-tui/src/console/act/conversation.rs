@@ -10,20 +10,15 @@ use crate::console::keys::Verb;
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
 use crate::console::words::english;
-use crate::text;
 
 fn deed(what: &str, id: &str, command: &ConversationCommand) -> UserAction {
-    UserAction {
-        what: text::sanitise(what).into_owned(),
-        order: WriteRequest::send(ops::interaction_command(id), json!(command)),
-        back: None,
-    }
+    let order = WriteRequest::send(ops::interaction_command(id), json!(command));
+    UserAction::new(what, order, None)
 }
 
 impl App {
     pub(super) fn plan_for_conversation(&self, verb: Verb, target: &Target) -> Plan {
-        let who = target_name(&self.model, target);
-        let fill = |text: &str| self.translations().format(text, &[("who", who.as_str())]);
+        let with = self.formatter("who", target);
         let (id, seq) = target.id.split_once('.').unwrap_or((&target.id, ""));
         let (text, command) = match (verb, seq.parse::<u32>()) {
             (Verb::Retry, Ok(seq)) => (
@@ -77,7 +72,7 @@ impl App {
                         &format!("{kind} {}", queue.name),
                     )
                 }));
-                let text = fill(english("transfer {who} to which agent or queue?"));
+                let text = with("transfer {who} to which agent or queue?");
                 return Plan::Ask(InputPrompt::choice(
                     text,
                     PromptPurpose::TransferConversation(id.to_owned()),
@@ -86,7 +81,7 @@ impl App {
             }
             _ => return self.no_plan(),
         };
-        Plan::Sure(deed(&fill(text), id, &command))
+        Plan::Sure(deed(&with(text), id, &command))
     }
 
     pub(super) fn transfer_conversation(&self, id: &str, destination: &str) -> Plan {

@@ -47,10 +47,6 @@ impl App {
         };
         let action = deed(what, action, Some(follow_site(hours.name.clone())));
         // After closing time, whoever asks for night mode hardly means to open.
-        if open {
-            Plan::Sure(action)
-        } else {
-            Plan::Now(action)
-        }
+        Plan::confirm_if(open, action)
     }
 }

@@ -6,7 +6,7 @@ use crossterm::event::KeyCode;
 
 use super::Plan;
 use crate::cli::embedded_import::{FileDigest, ImportKind};
-use crate::console::app::{App, Effect, Mode, Notice};
+use crate::console::app::{App, Effect, Mode};
 use crate::console::form::Form;
 use crate::console::form::job::{Job, Outcome};
 use crate::console::keys::{ConsoleKeyAction, find_binding};
@@ -14,7 +14,8 @@ use crate::console::page::Page;
 use crate::console::page::history::HistoryPhase;
 use crate::console::page::import::{self, ImportPage};
 use crate::console::target::{Target, TargetKind};
-use crate::error::{self, Failure};
+use crate::console::words::english;
+use crate::error::Failure;
 
 impl App {
     /// Imports leads where campaigns are shown, and customers elsewhere.
@@ -57,11 +58,7 @@ impl App {
                 &campaign,
                 words,
             ))),
-            None => Plan::No(
-                words
-                    .translate("add a campaign first: press M, then N")
-                    .to_owned(),
-            ),
+            None => self.refuse(english("add a campaign first: press M, then N")),
         }
     }
 
@@ -164,8 +161,8 @@ impl App {
             }
             // The list may be stale, so it is closed.
             (Err(failure), Page::History(_)) => {
-                let text = error::format_problem_short(&failure.problem());
-                (self.mode, self.notice) = (Mode::Browse, Some(Notice { text, is_bad: true }));
+                self.mode = Mode::Browse;
+                self.show_error(failure.summary());
             }
             (Ok(Outcome::ImportProgress(event)), Page::Import(import)) => import.record(event),
             (Ok(Outcome::Imported(Ok(()))), Page::Import(import)) => {
@@ -173,8 +170,7 @@ impl App {
                 self.model.books.invalidate(&[]);
             }
             (Ok(Outcome::Imported(Err(failure))), Page::Import(import)) => {
-                let why = (!import.run.cancel.is_set())
-                    .then(|| error::format_problem_short(&failure.problem()));
+                let why = (!import.run.cancel.is_set()).then(|| failure.summary());
                 if import.has_sent_rows() {
                     import.ended = Some(Err(why.unwrap_or_default()));
                 } else {

@@ -5,36 +5,31 @@ use serde_json::json;
 use strowger_api::ops;
 
 use super::{Plan, UserAction, WriteRequest};
-use crate::console::app::{App, Effect, Mode, Notice};
+use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::target_name;
-use crate::error::{self, Failure};
-use crate::text;
+use crate::console::words::english;
+use crate::error::Failure;
 
 impl App {
     /// Asks for the mark on the recording of a call that is over.
     pub(super) fn plan_rating_prompt(&self, call: &Target) -> Plan {
-        let who = target_name(&self.model, call);
-        let text = self.translations().format(
-            "score {call}: 1 to 5, then a comment",
-            &[("call", who.as_str())],
-        );
+        let with = self.formatter("call", call);
+        let text = with("score {call}: 1 to 5, then a comment");
         let then = PromptPurpose::Mark(call.id.clone());
         Plan::Ask(InputPrompt::free_text(text, then))
     }
 
     /// Adds a finished call to the review list.
     pub(super) fn plan_review(&self, call: &Target) -> Plan {
-        let who = target_name(&self.model, call);
-        let what = self
-            .translations()
-            .format("add {call} to the review list", &[("call", who.as_str())]);
-        Plan::Now(UserAction {
-            what: text::sanitise(&what).into_owned(),
-            order: WriteRequest::send(ops::review_add(), json!({ "contact": call.id })),
-            back: None,
-        })
+        let with = self.formatter("call", call);
+        let order = WriteRequest::send(ops::review_add(), json!({ "contact": call.id }));
+        Plan::Now(UserAction::new(
+            &with("add {call} to the review list"),
+            order,
+            None,
+        ))
     }
 
     /// The exchange has made a link, or says why not. It gets to the clipboard in any case: the user may be busy
@@ -51,8 +46,7 @@ impl App {
                 vec![Effect::Copy(link)]
             }
             Err(failure) => {
-                let text = error::format_problem_short(&failure.problem());
-                self.notice = Some(Notice { text, is_bad: true });
+                self.show_error(failure.summary());
                 Vec::new()
             }
         }
@@ -82,20 +76,15 @@ impl App {
         let is_longer = sentence.starts_with(|letter: char| letter.is_ascii_digit());
         let mark = mark.filter(|mark| (1..=5).contains(mark) && !is_longer);
         let Some(mark) = mark else {
-            let why = words.translate("start with a score from 1 to 5");
-            return Plan::No(why.to_owned());
+            return self.refuse(english("start with a score from 1 to 5"));
         };
         let who = target_name(&self.model, &Target::new(TargetKind::Talk, call));
-        let shown = mark.to_string();
         let what = words.format(
             "score {call}: {mark}",
-            &[("mark", shown.as_str()), ("call", who.as_str())],
+            &[("mark", mark.to_string()), ("call", who)],
         );
         let review = json!({ "mark": mark, "text": sentence.trim() });
-        Plan::Now(UserAction {
-            what: text::sanitise(&what).into_owned(),
-            order: WriteRequest::send(ops::recording_mark(call), review),
-            back: None,
-        })
+        let order = WriteRequest::send(ops::recording_mark(call), review);
+        Plan::Now(UserAction::new(&what, order, None))
     }
 }

@@ -7,68 +7,48 @@ use strowger_api::{Case, Timestamp, ops};
 
 use super::{Plan, UserAction, WriteRequest, item};
 use crate::console::app::App;
-use crate::console::ask::{
-    CustomerAction, InputPrompt, PromptChoice, PromptInputMode, PromptPurpose,
-};
+use crate::console::ask::{CustomerAction, InputPrompt, PromptChoice, PromptPurpose};
 use crate::console::keys::Verb;
 use crate::console::model::Topic;
 use crate::console::target::{Target, TargetKind};
 use crate::console::views::{agent_label, owner_label, target_name};
+use crate::console::words::english;
 use crate::text;
-
-fn request(what: &str, order: WriteRequest, back: Option<WriteRequest>) -> UserAction {
-    let what = text::sanitise(what).into_owned();
-    UserAction { what, order, back }
-}
 
 /// The deed that changes a case.
 fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> UserAction {
     let back = back.map(|wish| WriteRequest::send(ops::case_edit(id), wish));
-    request(what, WriteRequest::send(ops::case_edit(id), wish), back)
+    UserAction::new(what, WriteRequest::send(ops::case_edit(id), wish), back)
 }
 
 impl App {
     pub(super) fn plan_for_case(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.translations();
         let who = target_name(&self.model, target);
-        let with = |text: &str| words.format(text, &[("case", who.as_str())]);
+        let with = |text: &str| words.format(text, &[("case", &who)]);
         let Some(case) = self.model.find_case(&target.id) else {
             return self.plan_to_know(target);
         };
         let id = target.id.clone();
         let is_closed = case.state == "closed";
-        let ask = |text: String,
-                   service: CustomerAction,
-                   items: Vec<PromptChoice>,
-                   freedom: PromptInputMode| {
-            Plan::Ask(InputPrompt::new(
+        let choose = |text, action, items| {
+            Plan::Ask(InputPrompt::choice(
                 text,
-                PromptPurpose::Serve(service),
+                PromptPurpose::Serve(action),
                 items,
-                freedom,
             ))
         };
+        let ask =
+            |text, action| Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Serve(action)));
         match verb {
             Verb::Dial => self.plan_to_dial(&who, case.call_back_to.clone(), None),
             Verb::List => self.plan_add_to_campaign(target),
-            Verb::Assign => {
-                let text = with("assign {case} to whom?");
-                ask(
-                    text,
-                    CustomerAction::Assign(id),
-                    self.owners(),
-                    PromptInputMode::None,
-                )
-            }
-            Verb::Note => {
-                let text = with("note for {case}");
-                ask(
-                    text,
-                    CustomerAction::Note(id),
-                    Vec::new(),
-                    PromptInputMode::Text,
-                )
-            }
+            Verb::Assign => choose(
+                with("assign {case} to whom?"),
+                CustomerAction::Assign(id),
+                self.owners(),
+            ),
+            Verb::Note => ask(with("note for {case}"), CustomerAction::Note(id)),
             Verb::Advance => self.plan_to_advance(case, &who),
             Verb::Date if case.call_back_at.is_some() && !is_closed => {
                 let items = [
@@ -76,19 +56,13 @@ impl App {
                     item("close", words.translate("case due date")),
                 ];
                 let text = with("reschedule which date of {case}?");
-                let which = CustomerAction::WhichDate(id);
-                ask(text, which, items.to_vec(), PromptInputMode::None)
+                choose(text, CustomerAction::WhichDate(id), items.to_vec())
             }
             Verb::Date => self.plan_to_close_until(&id, &who),
             Verb::Settle if is_closed => Plan::No(with("{case} is already closed")),
             Verb::Settle => {
                 let text = with("resolution note for {case} (Enter closes the case)");
-                ask(
-                    text,
-                    CustomerAction::Settle(id),
-                    Vec::new(),
-                    PromptInputMode::Text,
-                )
+                ask(text, CustomerAction::Settle(id))
             }
             Verb::Reopen if !is_closed => Plan::No(with("{case} is already open")),
             Verb::Reopen => {
@@ -112,13 +86,9 @@ impl App {
 
     /// Asks when the call of a task, or the one that was promised for a case, is to be made.
     pub(super) fn plan_reschedule(&self, target: &Target, then: CustomerAction) -> Plan {
-        let who = target_name(&self.model, target);
-        let text = self.translations().format(
-            "when to call {who}? E.g. now or 2026-11-27 10:00",
-            &[("who", who.as_str())],
-        );
-        let then = PromptPurpose::Serve(then);
-        Plan::Ask(InputPrompt::free_text(text, then))
+        let with = self.formatter("who", target);
+        let text = with("when to call {who}? E.g. now or 2026-11-27 10:00");
+        Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Serve(then)))
     }
 
     /// Asks for the step to which a case goes on; the one that follows is the first to choose.
@@ -176,18 +146,17 @@ impl App {
         let campaigns = self.model.campaigns.iter();
         let campaigns = campaigns.filter(|campaign| campaign.state != "over");
         let items = campaigns.map(|campaign| {
-            let label = match campaign.title.as_str() {
-                "" => campaign.name.as_str(),
-                title => title,
-            };
-            item(&campaign.name, label)
+            item(
+                &campaign.name,
+                text::non_empty(&campaign.title).unwrap_or(&campaign.name),
+            )
         });
         let items: Vec<PromptChoice> = items.collect();
         if items.is_empty() {
-            return Plan::No(words.translate("no active campaign").to_owned());
+            return self.refuse(english("no active campaign"));
         }
         let who = target_name(&self.model, target);
-        let text = words.format("add {who} to which campaign?", &[("who", who.as_str())]);
+        let text = words.format("add {who} to which campaign?", &[("who", &who)]);
         let then = PromptPurpose::Serve(CustomerAction::List(target.clone()));
         Plan::Ask(InputPrompt::choice(text, then, items))
     }
@@ -218,8 +187,10 @@ impl App {
                 let what = with("assign {case} to {to}", &to);
                 change(&what, id, json!({"owner": answer}), back)
             }
-            CustomerAction::Note(_) if answer.is_empty() => {
-                return Plan::No(words.translate("no text entered").to_owned());
+            CustomerAction::Note(_) | CustomerAction::Date(_) | CustomerAction::CallTime(_)
+                if answer.is_empty() =>
+            {
+                return self.refuse(english("no text entered"));
             }
             CustomerAction::Note(_) => {
                 let what = with("add note to {case}", "");
@@ -237,9 +208,6 @@ impl App {
             CustomerAction::WhichDate(_) => {
                 let case = Target::new(TargetKind::Case, id);
                 return self.plan_reschedule(&case, CustomerAction::CallTime(id.to_owned()));
-            }
-            CustomerAction::Date(_) | CustomerAction::CallTime(_) if answer.is_empty() => {
-                return Plan::No(words.translate("no text entered").to_owned());
             }
             CustomerAction::CallTime(_) => {
                 let time = before.and_then(|case| case.call_back_at.as_ref());
@@ -276,7 +244,7 @@ impl App {
     /// Plans another time for the call of a task.
     fn call_task_at(&self, id: &str, answer: &str) -> Plan {
         if answer.is_empty() {
-            return Plan::No(self.translations().translate("no text entered").to_owned());
+            return self.refuse(english("no text entered"));
         }
         let who = target_name(&self.model, &Target::new(TargetKind::Task, id));
         let values = [("who", who.as_str()), ("to", answer)];
@@ -287,7 +255,11 @@ impl App {
         // A time that has passed cannot be set again.
         let before = self.model.find_task(id).map(|task| &task.due_at);
         let back = before.filter(|due| self.model.is_future(due));
-        Plan::Now(request(&what, edit(answer), back.map(|due| edit(due))))
+        Plan::Now(UserAction::new(
+            &what,
+            edit(answer),
+            back.map(|due| edit(due)),
+        ))
     }
 
     fn put_on_list(&self, target: &Target, campaign: &str) -> Plan {
@@ -315,33 +287,27 @@ impl App {
                 // Somebody who is no customer has a number only.
                 let number = case.call_back_to.as_ref();
                 let number = number.filter(|_| case.customer.is_none());
-                let why = if case.subject.is_empty() {
-                    &case.title
-                } else {
-                    &case.subject
-                };
+                let why = text::non_empty(&case.subject).unwrap_or(&case.title);
                 json!({"campaign": campaign, "customer": case.customer, "number": number,
                     "why": why})
             }
         };
         let order = WriteRequest::send(ops::task_add(), wish);
-        Plan::Now(request(&what, order, None))
+        Plan::Now(UserAction::new(&what, order, None))
     }
 
     pub(super) fn plan_for_campaign(&self, verb: Verb, target: &Target) -> Plan {
-        let words = self.translations();
-        let who = target_name(&self.model, target);
+        let with = self.formatter("campaign", target);
         let pause = WriteRequest::call(ops::campaign_pause(&target.id));
         let resume = WriteRequest::call(ops::campaign_resume(&target.id));
-        let with = |text: &str| words.format(text, &[("campaign", who.as_str())]);
         match verb {
             Verb::Halt => {
                 let what = with("pause campaign {campaign}");
-                Plan::Now(request(&what, pause, Some(resume)))
+                Plan::Now(UserAction::new(&what, pause, Some(resume)))
             }
             Verb::Resume => {
                 let what = with("resume campaign {campaign}");
-                Plan::Now(request(&what, resume, Some(pause)))
+                Plan::Now(UserAction::new(&what, resume, Some(pause)))
             }
             Verb::DryRun => Plan::Show(Target::new(TargetKind::Trial, &target.id)),
             _ => self.no_plan(),
@@ -359,16 +325,13 @@ impl App {
                 json!({"paused": paused}),
             )
         };
-        let with = |text: &str| {
-            self.translations()
-                .format(text, &[("list", list.name.as_str())])
-        };
+        let with = |text: &str| self.translations().format(text, &[("list", &list.name)]);
         let what = match verb {
             Verb::Halt => with("pause list {list}"),
             Verb::Resume => with("resume list {list}"),
             _ => return self.no_plan(),
         };
-        Plan::Now(request(
+        Plan::Now(UserAction::new(
             &what,
             set(verb == Verb::Halt),
             Some(set(list.state == "paused")),
@@ -377,13 +340,11 @@ impl App {
 
     /// Plans to take a task off its list: nobody calls any more.
     pub(super) fn plan_drop_task(&self, target: &Target) -> Plan {
-        let who = target_name(&self.model, target);
-        let what = self
-            .translations()
-            .format("remove {who} from the call list", &[("who", who.as_str())]);
-        Plan::Sure(request(
-            &what,
-            WriteRequest::call(ops::task_drop(&target.id)),
+        let with = self.formatter("who", target);
+        let order = WriteRequest::call(ops::task_drop(&target.id));
+        Plan::Sure(UserAction::new(
+            &with("remove {who} from the call list"),
+            order,
             None,
         ))
     }

@@ -57,11 +57,7 @@ impl App {
     pub(super) fn plan_team_filter(&self) -> Plan {
         let (words, teams) = (self.translations(), self.teams());
         if teams.is_empty() {
-            return Plan::No(
-                words
-                    .translate("no teams yet: press v on an agent to set one")
-                    .to_owned(),
-            );
+            return self.refuse(english("no teams yet: press v on an agent to set one"));
         }
         let items = teams.into_iter().map(|(name, (signed_in, all))| {
             let label = words.format(
@@ -95,7 +91,7 @@ impl App {
             agents.push(selected.clone());
             target_name(&self.model, selected)
         } else {
-            words.format("{n} marked", &[("n", &agents.len().to_string())])
+            words.format("{n} marked", &[("n", agents.len())])
         };
         let teams: Vec<&str> = self.teams().into_iter().map(|(name, _)| name).collect();
         let mut queues: Vec<&str> = self
@@ -127,7 +123,7 @@ impl App {
 
     pub(super) fn plan_new_team(&self, agents: Vec<Target>, name: &str) -> Plan {
         if name.is_empty() {
-            return Plan::No(self.translations().translate("no text entered").to_owned());
+            return self.refuse(english("no text entered"));
         }
         self.plan_move(agents, &format!("@{name}"))
     }

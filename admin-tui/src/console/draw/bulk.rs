@@ -7,7 +7,8 @@ use super::canvas::Canvas;
 use crate::console::act::bulk::{BulkRun, Phase, StepState};
 use crate::console::app::App;
 use crate::console::grid::Tone;
-use crate::console::words::Translations;
+use crate::console::page::{BACK, CANCEL, CONFIRM_KEYS, PageKey};
+use crate::console::words::{Translations, english};
 use crate::text;
 
 /// Draws a summary and a line per row.
@@ -17,18 +18,13 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
     let all = run.count(|_| true);
     let summary = if run.phase == Phase::Preview {
         let pending = run.count(|state| *state == StepState::Pending);
-        words.format(
-            "apply to {n} of {all}?",
-            &[("n", &pending.to_string()), ("all", &all.to_string())],
-        )
+        words.format("apply to {n} of {all}?", &[("n", pending), ("all", all)])
     } else {
-        let done = run.count(|state| *state == StepState::Done).to_string();
-        let failed = run
-            .count(|state| matches!(state, StepState::Failed(_)))
-            .to_string();
+        let done = run.count(|state| *state == StepState::Done);
+        let failed = run.count(|state| matches!(state, StepState::Failed(_)));
         words.format(
             "{n} of {all} done, {failed} failed",
-            &[("n", &done), ("all", &all.to_string()), ("failed", &failed)],
+            &[("n", done), ("all", all), ("failed", failed)],
         )
     };
     canvas.put(
@@ -80,25 +76,18 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, run: &BulkRun, words: &Translat
         (shown, previous) = (shown + 1, detail);
     }
     if shown < all {
-        let more = words.format("{n} more below", &[("n", &(all - shown).to_string())]);
+        let more = words.format("{n} more below", &[("n", all - shown)]);
         canvas.put(area, (3, area.height - 1), &more, theme.key());
     }
 }
 
-pub fn keys<'a>(app: &'a App, run: &BulkRun) -> Vec<((&'static str, KeyCode), &'a str)> {
-    let (words, esc) = (app.translations(), ("Esc", KeyCode::Esc));
+pub fn keys(app: &App, run: &BulkRun) -> Vec<PageKey> {
     match run.phase {
-        Phase::Preview => vec![
-            (("y", KeyCode::Char('y')), words.translate("yes")),
-            (("n", KeyCode::Char('n')), words.translate("no")),
-        ],
-        Phase::Running | Phase::Stopping => vec![(esc, words.translate("cancel"))],
+        Phase::Preview => CONFIRM_KEYS.to_vec(),
+        Phase::Running | Phase::Stopping => vec![CANCEL],
         Phase::Finished if app.marks.undo.is_some() => {
-            vec![
-                (esc, words.translate("back")),
-                (("u", KeyCode::Char('u')), words.translate("undo")),
-            ]
+            vec![BACK, (("u", KeyCode::Char('u')), english("undo"))]
         }
-        Phase::Finished => vec![(esc, words.translate("back"))],
+        Phase::Finished => vec![BACK],
     }
 }

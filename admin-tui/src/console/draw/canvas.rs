@@ -36,6 +36,15 @@ pub fn below(area: Rect, lines: u16) -> Rect {
     }
 }
 
+/// The `width` columns of an area from `x` on.
+pub fn strip(area: Rect, x: u16, width: u16) -> Rect {
+    Rect {
+        x: area.x + x,
+        width,
+        ..area
+    }
+}
+
 impl<'b> Canvas<'b> {
     pub fn new(buf: &'b mut Buffer, theme: Theme) -> Self {
         Self {
@@ -75,13 +84,7 @@ impl<'b> Canvas<'b> {
         hit: ClickAction,
     ) -> u16 {
         let after = self.put(area, (x, y), text, style);
-        let width = after.saturating_sub(x);
-        let spot = Rect {
-            x: area.x + x,
-            width,
-            ..line(area, y)
-        };
-        self.add_hit_area(spot, hit);
+        self.add_hit_area(strip(line(area, y), x, after.saturating_sub(x)), hit);
         after
     }
 

@@ -3,7 +3,7 @@
 use ratatui::layout::Rect;
 use strowger_api::BoardQueue;
 
-use super::canvas::{Canvas, below};
+use super::canvas::{Canvas, below, strip};
 use super::first::rule;
 use crate::console::grid::Tone;
 use crate::console::views::{ViewContext, percent};
@@ -31,12 +31,8 @@ struct Trend {
 
 /// The last 30 minutes of the queue whose callers are shown.
 pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
-    let (board, theme) = (&look.model.board, canvas.theme);
-    let Some(queue) = board
-        .queues
-        .iter()
-        .find(|queue| Some(&queue.name) == board.queue.as_ref())
-    else {
+    let theme = canvas.theme;
+    let Some(queue) = look.model.shown_queue() else {
         return;
     };
     let title = format!(
@@ -49,16 +45,7 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (width, height) = (area.width / 3, area.height / 3);
     for (index, trend) in (0_u16..).zip(trends(look, queue)) {
         if width >= MINUTES + AXIS && area.height >= 5 {
-            panel(
-                canvas,
-                Rect {
-                    x: area.x + index * width,
-                    width,
-                    ..area
-                },
-                &trend,
-                look,
-            );
+            panel(canvas, strip(area, index * width, width), &trend, look);
             continue;
         }
         let row = Rect {
@@ -74,14 +61,7 @@ pub fn trend(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
         // A blank line keeps tall charts apart.
         bars(
             canvas,
-            below(
-                Rect {
-                    x: row.x + 13,
-                    width,
-                    ..row
-                },
-                u16::from(height > 2),
-            ),
+            below(strip(row, 13, width), u16::from(height > 2)),
             &trend,
         );
         canvas.put(
@@ -106,29 +86,23 @@ fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
         goal: 0,
     };
     // The samples may not have this minute's callers yet.
-    let (now, most) = (
-        queue.waiting.to_string(),
-        peak(&samples.waiting).max(queue.waiting).to_string(),
-    );
+    let most = peak(&samples.waiting).max(queue.waiting);
     let waiting = words.format(
         "now {now}, peak {peak}",
-        &[("now", now.as_str()), ("peak", most.as_str())],
+        &[("now", queue.waiting), ("peak", most)],
     );
-    let mut ready = words.format("now {now}", &[("now", queue.free.to_string().as_str())]);
+    let mut ready = words.format("now {now}", &[("now", queue.free)]);
     if let Some(missing) = queue.missing_agents {
-        ready += &words.format("; {n} more needed", &[("n", missing.to_string().as_str())]);
+        ready += &words.format("; {n} more needed", &[("n", missing)]);
     } else if let Some(needed) = queue.needed_next_hour {
-        ready += &words.format("; next hr needs {n}", &[("n", needed.to_string().as_str())]);
+        ready += &words.format("; next hr needs {n}", &[("n", needed)]);
     }
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
     let [level, goal] =
         [level, queue.sl_goal_permille].map(|share| share.map_or_else(|| "-".to_owned(), percent));
     let service = Trend {
         name: look.translate("SL").to_owned(),
-        summary: words.format(
-            "now {now}, goal {goal}",
-            &[("now", level.as_str()), ("goal", goal.as_str())],
-        ),
+        summary: words.format("now {now}, goal {goal}", &[("now", level), ("goal", goal)]),
         values: samples
             .sl_permille
             .iter()
@@ -162,14 +136,12 @@ fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &ViewContext<
         area.width - AXIS,
         area.height - 2,
     );
-    for y in 1..=plot.height {
-        let label = match y {
-            1 => format!("{}{}", trend.top, trend.unit),
-            y if y == plot.height => "0".to_owned(),
-            _ => String::new(),
-        };
-        canvas.put(area, (0, y), &format!("{label:>5}│"), dim);
-    }
+    y_axis(
+        canvas,
+        area,
+        (AXIS, plot.height),
+        &format!("{}{}", trend.top, trend.unit),
+    );
     bars(canvas, plot, trend);
     let last = area.height - 1;
     canvas.put(
@@ -179,6 +151,19 @@ fn panel(canvas: &mut Canvas<'_>, area: Rect, trend: &Trend, look: &ViewContext<
         dim,
     );
     canvas.put(area, (AXIS, last), look.translate("30 min ago"), dim);
+}
+
+/// A vertical axis below the title line, labelled from 0 to `top`.
+pub(super) fn y_axis(canvas: &mut Canvas<'_>, area: Rect, (width, height): (u16, u16), top: &str) {
+    let (width, dim) = (usize::from(width - 1), canvas.theme.tone(Tone::Dim));
+    for y in 1..=height {
+        let label = match y {
+            1 => top,
+            y if y == height => "0",
+            _ => "",
+        };
+        canvas.put(area, (0, y), &format!("{label:>width$}│"), dim);
+    }
 }
 
 /// Bars that fill an area, with the newest sample at its right edge.

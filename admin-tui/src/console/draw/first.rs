@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use ratatui::layout::Rect;
 
-use super::canvas::{Canvas, below, line};
+use super::canvas::{Canvas, below, line, strip};
 use super::charts::trend;
 use super::gauges::node_gauges;
 use super::list::rows;
@@ -161,11 +161,7 @@ fn columns(
     }
     let width = area.width * 3 / 5;
     let mut parts = column(canvas, Rect { width, ..area }, app, left, now);
-    let rest = Rect {
-        x: area.x + width + 2,
-        width: area.width - width - 2,
-        ..area
-    };
+    let rest = strip(area, width + 2, area.width - width - 2);
     parts.extend(column(canvas, rest, app, &right, now));
     parts
 }
@@ -186,11 +182,7 @@ fn column(
         if height == 0 {
             continue;
         }
-        let inner = Rect {
-            y: own.y + 1,
-            height: height - 1,
-            ..own
-        };
+        let inner = below(own, 1);
         match wish.section {
             Section::List(part) => {
                 parts.push(part);
@@ -219,24 +211,16 @@ fn column(
 fn heading(canvas: &mut Canvas<'_>, area: Rect, app: &App, part: Pane) {
     let words = app.translations();
     let queue = app.model.board.queue.as_deref().unwrap_or_default();
+    let callers = words.format("next callers: {queue}", &[("queue", queue)]);
+    let callers = text::sanitise(&callers);
     let (title, view) = match part {
-        Pane::Alarms => (words.translate("needs attention").to_owned(), View::Alarms),
-        Pane::Queues | Pane::List(_) => (
-            words.translate("queues, worst first").to_owned(),
-            View::Queues,
-        ),
-        Pane::Callers => {
-            let values = [("queue", queue)];
-            let title = words.format("next callers: {queue}", &values);
-            (text::sanitise(&title).into_owned(), View::Calls)
-        }
-        Pane::Agents => (
-            words.translate("agents, exceptions first").to_owned(),
-            View::Agents,
-        ),
-        Pane::Stuck => (words.translate("stuck calls").to_owned(), View::Calls),
+        Pane::Alarms => (words.translate("needs attention"), View::Alarms),
+        Pane::Queues | Pane::List(_) => (words.translate("queues, worst first"), View::Queues),
+        Pane::Callers => (&*callers, View::Calls),
+        Pane::Agents => (words.translate("agents, exceptions first"), View::Agents),
+        Pane::Stuck => (words.translate("stuck calls"), View::Calls),
     };
-    rule(canvas, area, &title, app.focus() == part);
+    rule(canvas, area, title, app.focus() == part);
     canvas.add_hit_area(line(area, 0), ClickAction::Show(view));
 }
 
@@ -352,10 +336,9 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
         }
     }
     if all > shown {
-        let hidden = (all - shown).to_string();
         let more = app
             .translations()
-            .format("{n} more: press 7 for all", &[("n", hidden.as_str())]);
+            .format("{n} more: press 7 for all", &[("n", all - shown)]);
         let (place, last) = ((1, area.height.saturating_sub(1)), theme.key());
         if area.height > 1 {
             canvas.put_clickable(
@@ -378,11 +361,7 @@ fn calm(app: &App) -> (String, Tone) {
     if waiting == 0 {
         return (words.translate("no active alarms").to_owned(), Tone::Good);
     }
-    let waiting = waiting.to_string();
-    let text = words.format(
-        "{n} waiting, no agent available yet",
-        &[("n", waiting.as_str())],
-    );
+    let text = words.format("{n} waiting, no agent available yet", &[("n", waiting)]);
     (text, Tone::Warn)
 }
 
@@ -405,16 +384,15 @@ fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     canvas.add_hit_area(line(area, 1), ClickAction::Show(View::Nodes));
     let mut x = 1;
     for trunk in &model.trunks {
-        let (used, all) = (trunk.in_use.to_string(), trunk.channels.to_string());
         let values = [
-            ("trunk", trunk.name.as_str()),
-            ("used", used.as_str()),
-            ("all", all.as_str()),
+            ("trunk", trunk.name.clone()),
+            ("used", trunk.in_use.to_string()),
+            ("all", trunk.channels.to_string()),
         ];
         let text = look.format("trunk {trunk} {used} of {all}", &values);
         let text = text::sanitise(&text).into_owned();
         let is_bad = trunk.state == "down" || trunk.off || trunk.in_use >= trunk.channels;
-        let tone = if is_bad { Tone::Warn } else { Tone::Plain };
+        let tone = Tone::Warn.when(is_bad);
         x = canvas.put(area, (x, 2), &text, theme.tone(tone)) + 3;
     }
     node_gauges(canvas, below(area, 3), look);

@@ -128,11 +128,7 @@ fn field(
             Style::new()
         },
     );
-    let style = theme.tone(if field.is_changed() {
-        Tone::Warn
-    } else {
-        Tone::Plain
-    });
+    let style = theme.tone(Tone::Warn.when(field.is_changed()));
     let cursor = field
         .cursor
         .or(field.text.is_empty().then_some(0))

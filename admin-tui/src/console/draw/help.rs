@@ -5,7 +5,7 @@ use std::time::Instant;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use super::canvas::{Canvas, below};
+use super::canvas::{Canvas, below, strip};
 use crate::console::app::App;
 use crate::console::keys::{BINDINGS, Binding, ConsoleKeyAction};
 use crate::console::target::TargetKind;
@@ -104,12 +104,11 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
     let rows = entries.len().div_ceil(usize::from(columns)).max(height);
     let last = rows - height;
     let first = app.help_scroll.min(last);
-    let (above, further) = (first.to_string(), (last - first).to_string());
     let heading = match last {
         0 => words.translate("Help: keys").to_owned(),
         _ => words.format(
             "Help: keys, {above} more above, {below} below (j, k)",
-            &[("above", above.as_str()), ("below", further.as_str())],
+            &[("above", first), ("below", last - first)],
         ),
     };
     canvas.put(
@@ -119,11 +118,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> usi
         theme.heading(),
     );
     for (index, entries) in (0..columns).zip(entries.chunks(rows)) {
-        let column = Rect {
-            x: body.x + index * width,
-            width,
-            ..body
-        };
+        let column = strip(body, index * width, width);
         for (y, entry) in (0..body.height).zip(entries.iter().skip(first)) {
             match entry {
                 Entry::Text(text) => canvas.put(column, (1, y), text, Style::default()),

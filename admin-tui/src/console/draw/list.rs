@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use ratatui::layout::Rect;
 
-use super::canvas::{Canvas, below, line};
+use super::canvas::{Canvas, below, line, strip};
 use crate::console::app::App;
 use crate::console::grid::{Grid, Tone};
 use crate::console::model::Topic;
@@ -12,6 +12,7 @@ use crate::console::mouse::ClickAction;
 use crate::console::resource::listing::Listing;
 use crate::console::view::{Pane, View};
 use crate::console::views::{self, Line, LineStyle};
+use crate::console::words::english;
 use crate::render::Align;
 use crate::text;
 
@@ -62,11 +63,7 @@ fn detail_pane(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, now:
         return area;
     };
     let width = area.width - PANE_WIDTH;
-    let pane = Rect {
-        x: area.x + width,
-        width: PANE_WIDTH,
-        ..area
-    };
+    let pane = strip(area, width, PANE_WIDTH);
     let room = usize::from(PANE_WIDTH) - FIELD_WIDTH - 3;
     let lines = views::preview(&app.view_context(now), app.view, (grid, row), room);
     for y in 0..pane.height {
@@ -102,22 +99,22 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
     if (below > 0 || has_more) && usize::from(area.height) > height + usize::from(top) {
         let plus = if grid.has_more { "+" } else { "" };
         let below = format!("{below}{plus}");
+        let words = app.translations();
         let more = if app.listing().is_some_and(Listing::is_capped) {
-            app.translations().format(
+            words.format(
                 "only the first {n} rows are loaded: press & to narrow the query",
-                &[("n", &grid.total.to_string())],
+                &[("n", grid.total)],
             )
         } else if below == "0+" && app.listing().is_some() {
-            app.translations()
+            words
                 .translate("more rows available: press & to narrow the query")
                 .to_owned()
         } else if below == "0+" {
-            app.translations()
+            words
                 .translate("more rows available: press / to filter")
                 .to_owned()
         } else {
-            app.translations()
-                .format("{n} more below", &[("n", below.as_str())])
+            words.format("{n} more below", &[("n", below)])
         };
         canvas.put(area, (GUTTER, area.height - 1), &more, theme.key());
     }
@@ -151,36 +148,22 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
 
 /// Says why a list has no rows.
 fn empty(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top: u16) {
-    let all = grid.total.to_string();
-    let among = [("n", all.as_str())];
-    let among = app
-        .translations()
-        .format("no match in the first {n} rows", &among);
     let is_pending = |topic| app.model.books.is_query_pending(topic);
     let why = match (grid.total, app.view) {
-        (0, View::Anyone) if app.filter().trim().is_empty() => {
-            app.translations().translate("type a name or number")
+        (0, View::Anyone) if app.filter().trim().is_empty() => english("type a name or number"),
+        (0, View::Anyone) if is_pending(Topic::Customers) => english("loading…"),
+        (0, View::History | View::Anyone) if is_pending(Topic::History) => english("loading…"),
+        (0, View::Anyone) if !grid.has_more => english("no match for this name or number"),
+        (0, View::History | View::Anyone) if grid.has_more => {
+            english("no recent match: add a day, such as yesterday or 2026-11-22")
         }
-        (0, View::Anyone) if is_pending(Topic::Customers) || is_pending(Topic::History) => {
-            app.translations().translate("loading…")
-        }
-        (0, View::History) if is_pending(Topic::History) => {
-            app.translations().translate("loading…")
-        }
-        (0, View::Anyone) if !grid.has_more => app
-            .translations()
-            .translate("no match for this name or number"),
-        (0, View::History | View::Anyone) if grid.has_more => app
-            .translations()
-            .translate("no recent match: add a day, such as yesterday or 2026-11-22"),
-        (0, _) if grid.has_more => app
-            .translations()
-            .translate("no match so far: only part of the list was read"),
-        (0, _) => app.translations().translate("none"),
-        _ if grid.has_more => among.as_str(),
-        _ => app.translations().translate("nothing matches the filter"),
+        (0, _) if grid.has_more => english("no match so far: only part of the list was read"),
+        (0, _) => english("none"),
+        _ if grid.has_more => english("no match in the first {n} rows"),
+        _ => english("nothing matches the filter"),
     };
-    canvas.put(area, (GUTTER, top), why, canvas.theme.tone(Tone::Dim));
+    let why = app.translations().format(why, &[("n", grid.total)]);
+    canvas.put(area, (GUTTER, top), &why, canvas.theme.tone(Tone::Dim));
 }
 
 fn heads(
@@ -236,10 +219,7 @@ pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, place): (&
     }
     let below = lines.len().saturating_sub(first + height);
     if below > 0 {
-        let below = below.to_string();
-        let more = app
-            .translations()
-            .format("{n} more below", &[("n", below.as_str())]);
+        let more = app.translations().format("{n} more below", &[("n", below)]);
         canvas.put(area, (2, area.height - 1), &more, theme.key());
     }
 }

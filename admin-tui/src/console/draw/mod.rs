@@ -37,10 +37,12 @@ use super::keys::{BINDINGS, Binding, ConsoleKeyAction, Verb};
 use super::model::Topic;
 use super::mouse::ClickAction;
 use super::need;
+use super::page::{BACK, CANCEL, CONFIRM_KEYS, ENTER, ESC};
 use super::past::PastKey;
 use super::target::TargetKind;
 use super::view::{Pane, View};
 use super::views::{percent, problem_count};
+use super::words::english;
 use crate::limits;
 use crate::text;
 
@@ -69,11 +71,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
         height: area.height - 4,
         ..area
     };
-    let below = Rect {
-        y: middle.y + 1,
-        height: middle.height - 1,
-        ..middle
-    };
+    let below = canvas::below(middle, 1);
     let lines = app.detail_lines(now);
     if app.mode == Mode::Help {
         drawn.help_last = help::draw(&mut canvas, middle, app, now);
@@ -126,11 +124,10 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         .iter()
         .any(|alarm| alarm.severity != "warning" && alarm.acknowledged_by.is_none());
     let problems = problem_count(&app.model);
-    let all = problems.to_string();
     let text = match problems {
         0 => String::new(),
         1 => words.translate(" 1 ALARM ").to_owned(),
-        _ => words.format(" {n} ALARMS ", &[("n", all.as_str())]),
+        _ => words.format(" {n} ALARMS ", &[("n", problems)]),
     };
     let style = if is_critical {
         theme.alarm()
@@ -149,13 +146,12 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     if !nodes.is_empty() {
         // A node that is drained or does not take part is not up.
         let up = nodes.iter().filter(|node| node.state == "up").count();
-        let (up, all) = (up.to_string(), nodes.len().to_string());
-        let values = [("up", up.as_str()), ("all", all.as_str())];
+        let values = [("up", up), ("all", nodes.len())];
         let text = match is_stale(app, now) {
             true => words.translate("nodes: unknown").to_owned(),
             false => words.format("nodes {up}/{all} up", &values),
         };
-        let style = if up == all {
+        let style = if up == nodes.len() {
             theme.title()
         } else {
             theme.alarm()
@@ -210,8 +206,7 @@ fn freshness(app: &App, now: Instant) -> String {
     match app.model.books.age(Topic::Board, now) {
         None => words.translate("NO DATA YET").to_owned(),
         Some(age) if age > limits::STALE_AFTER => {
-            let seconds = age.as_secs().to_string();
-            words.format("STALE {n} s", &[("n", seconds.as_str())])
+            words.format("STALE {n} s", &[("n", age.as_secs())])
         }
         Some(_) if app.link.stream => words.translate("live").to_owned(),
         Some(_) => words.translate("polling").to_owned(),
@@ -224,57 +219,46 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let total = &app.model.board.total;
     let since = total.oldest_since_at();
     let longest = since.and_then(|since| app.model.since_ms(since, now));
-    let waits = if total.all_waiting() > 0 {
-        Tone::Warn
-    } else {
-        Tone::Plain
-    };
-    let free = if total.waiting > 0 && total.free == 0 {
-        Tone::Bad
-    } else {
-        Tone::Plain
-    };
+    let waits = Tone::Warn.when(total.all_waiting() > 0);
+    let free = Tone::Bad.when(total.waiting > 0 && total.free == 0);
     let level = |permille: Option<u64>| permille.map_or_else(|| "-".to_owned(), percent);
     let today = total.today.as_ref();
     let half_hour = total.half_hour.as_ref().and_then(|one| one.sl_permille);
     let goal = level(total.sl_goal_permille);
     let is_below = |one: Option<u64>| one.zip(total.sl_goal_permille).is_some_and(|(a, b)| a < b);
-    let seconds = total.sl_target_ms.map(|ms| (ms / 1_000).to_string());
-    let in_time = match &seconds {
-        Some(seconds) => words.format("SL {n} s", &[("n", seconds.as_str())]),
+    let in_time = match total.sl_target_ms {
+        Some(ms) => words.format("SL {n} s", &[("n", ms / 1_000)]),
         None => words.translate("SL").to_owned(),
     };
     let sl_today = today.and_then(|one| one.sl_permille);
-    let shown = level(sl_today);
-    let values = [("level", shown.as_str()), ("goal", goal.as_str())];
+    let values = [("level", level(sl_today)), ("goal", goal)];
     let gone = today.map_or(0, |one| one.abandoned);
     let share = level(today.and_then(|one| one.abandoned_permille));
-    let tone = |is_bad: bool| if is_bad { Tone::Warn } else { Tone::Plain };
     let parts = [
-        (words.translate("WAITING").to_owned(), waiting(app), waits),
+        (words.translate("WAITING"), waiting(app), waits),
         (
-            words.translate("LONGEST").to_owned(),
+            words.translate("LONGEST"),
             longest.map_or_else(|| "-".to_owned(), text::duration),
             waits,
         ),
         ready(app, free),
         (
-            in_time,
+            in_time.as_str(),
             words.format("{level} goal {goal}", &values),
-            tone(is_below(sl_today)),
+            Tone::Warn.when(is_below(sl_today)),
         ),
         (
-            words.translate("ABANDONED").to_owned(),
+            words.translate("ABANDONED"),
             format!("{gone} ({share})"),
             Tone::Plain,
         ),
         (
-            words.translate("SL LAST 30 MIN").to_owned(),
+            words.translate("SL LAST 30 MIN"),
             level(half_hour),
-            tone(is_below(half_hour)),
+            Tone::Warn.when(is_below(half_hour)),
         ),
         (
-            words.translate("CALLS").to_owned(),
+            words.translate("CALLS"),
             app.model.board.calls.to_string(),
             Tone::Plain,
         ),
@@ -282,11 +266,11 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let gap = (area.width / 35).min(3);
     let mut x = 1;
     for (name, value, tone) in parts {
-        let width = text::width(&name) + 1 + text::width(&value);
+        let width = text::width(name) + 1 + text::width(&value);
         if usize::from(x) + width > usize::from(area.width) {
             break;
         }
-        x = canvas.put(area, (x, 0), &name, Style::default()) + 1;
+        x = canvas.put(area, (x, 0), name, Style::default()) + 1;
         x = canvas.put(
             area,
             (x, 0),
@@ -299,26 +283,21 @@ fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 /// Waiting calls and chats, with the chats' share.
 fn waiting(app: &App) -> String {
     let total = &app.model.board.total;
-    let (all, chats) = (total.all_waiting().to_string(), total.chats.to_string());
+    let all = total.all_waiting();
     match total.chats {
-        0 => all,
-        _ => app.translations().format(
-            "{n} ({chats} chat)",
-            &[("n", all.as_str()), ("chats", chats.as_str())],
-        ),
+        0 => all.to_string(),
+        chats => app
+            .translations()
+            .format("{n} ({chats} chat)", &[("n", all), ("chats", chats)]),
     }
 }
 
 /// Ready agents, or `ELIGIBLE 0/n` if some caller waits whom none of them can take.
-fn ready(app: &App, tone: Tone) -> (String, String, Tone) {
+fn ready(app: &App, tone: Tone) -> (&str, String, Tone) {
     let (board, words) = (&app.model.board, app.translations());
     match (board.total.free, board.agents.get("ready").copied()) {
-        (0, Some(ready @ 1..)) => (
-            words.translate("ELIGIBLE").to_owned(),
-            format!("0/{ready}"),
-            tone,
-        ),
-        (free, _) => (words.translate("READY").to_owned(), free.to_string(), tone),
+        (0, Some(ready @ 1..)) => (words.translate("ELIGIBLE"), format!("0/{ready}"), tone),
+        (free, _) => (words.translate("READY"), free.to_string(), tone),
     }
 }
 
@@ -336,8 +315,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let x = canvas.put(area, (x, 0), &typed, theme.strong());
         // Of customers only those are known that were found.
         if !matches!(app.view, View::Anyone | View::History | View::FullText) {
-            let (found, all) = (grid.rows.len().to_string(), grid.total.to_string());
-            let values = [("found", found.as_str()), ("all", all.as_str())];
+            let values = [("found", grid.rows.len()), ("all", grid.total)];
             let found = words.format("  {found} of {all}", &values);
             canvas.put(area, (x, 0), &found, Style::default());
         }
@@ -404,14 +382,14 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     let mut area = area;
     if app.shows_list() && !app.marks.rows.is_empty() {
-        let text = words.format("{n} marked", &[("n", &app.marks.rows.len().to_string())]);
+        let text = words.format("{n} marked", &[("n", app.marks.rows.len())]);
         let used = canvas.put(area, (1, 0), &format!(" {text} "), theme.selected());
         (area.x, area.width) = (area.x + used, area.width - used);
     }
     if let Some(notice) = app.notice().filter(|notice| !notice.is_bad) {
         canvas.put(area, (1, 0), &notice.text, theme.tone(Tone::Plain));
     } else if let Some(last) = app.recent_action(now) {
-        let text = words.format("done: {deed}", &[("deed", last.what.as_str())]);
+        let text = words.format("done: {deed}", &[("deed", &last.what)]);
         let undo = if last.back.is_some() {
             words.translate("u undo")
         } else {
@@ -423,7 +401,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let hit = ClickAction::Key(KeyCode::Char('u'));
         canvas.put_clickable(area, (x, 0), (undo, theme.key()), hit);
     } else if let Some(deed) = app.passing.last() {
-        let text = words.format("awaiting answer: {deed}", &[("deed", deed.what.as_str())]);
+        let text = words.format("awaiting answer: {deed}", &[("deed", &deed.what)]);
         canvas.put(area, (1, 0), &text, theme.tone(Tone::Warn));
     } else if let Some(trouble) = app.link.trouble.as_ref().filter(|_| !is_stale(app, now)) {
         canvas.put(area, (1, 0), trouble, theme.tone(Tone::Warn));
@@ -457,58 +435,35 @@ fn failure(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
 }
 
 fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
-    let words = app.translations();
-    let enter = ("Enter", KeyCode::Enter);
-    let esc = ("Esc", KeyCode::Esc);
-    let keys = match app.mode {
-        Mode::Filter => vec![
-            (enter, words.translate("apply")),
-            (esc, words.translate("clear filter")),
-        ],
-        Mode::Ask(_) => vec![
-            (enter, words.translate("confirm")),
-            (esc, words.translate("cancel")),
-        ],
-        Mode::Bulk(ref run) => bulk::keys(app, run),
-        Mode::Confirm(_) => vec![
-            (("y", KeyCode::Char('y')), words.translate("yes")),
-            (("n", KeyCode::Char('n')), words.translate("no")),
-        ],
-        Mode::Form(ref form) => {
+    let keys = match &app.mode {
+        Mode::Filter => vec![(ENTER, english("apply")), (ESC, english("clear filter"))],
+        Mode::Ask(_) => vec![(ENTER, english("confirm")), CANCEL],
+        Mode::Bulk(run) => bulk::keys(app, run),
+        Mode::Confirm(_) => CONFIRM_KEYS.to_vec(),
+        Mode::Form(form) => {
+            let submit = match form.purpose {
+                super::form::Purpose::Operation(_) => english("apply"),
+                super::form::Purpose::Import(_) => english("preview import"),
+                super::form::Purpose::Site(_) => english("save"),
+            };
             let mut keys = vec![
-                (
-                    enter,
-                    match form.purpose {
-                        super::form::Purpose::Operation(_) => words.translate("apply"),
-                        super::form::Purpose::Import(_) => words.translate("preview import"),
-                        _ => words.translate("save"),
-                    },
-                ),
-                (esc, words.translate("cancel")),
-                (("Tab", KeyCode::Tab), words.translate("next field")),
+                (ENTER, submit),
+                CANCEL,
+                (("Tab", KeyCode::Tab), english("next field")),
             ];
             if form.site().is_some_and(|site| site.is_removable()) {
-                keys.push((("F8", super::form::REMOVE), words.translate("delete")));
+                keys.push((("F8", super::form::REMOVE), english("delete")));
             }
             keys
         }
-        Mode::Page(ref page) => {
-            let keys = page.keys(app.is_read_only).into_iter();
-            keys.map(|(key, word)| (key, words.translate(word)))
-                .collect()
-        }
-        Mode::Credentials(_) => vec![(esc, words.translate("back"))],
-        Mode::Link(_) if app.has_browser => {
-            vec![
-                (enter, words.translate("open")),
-                (esc, words.translate("back")),
-            ]
-        }
-        Mode::Help | Mode::Link(_) => vec![(esc, words.translate("back"))],
+        Mode::Page(page) => page.keys(app.is_read_only),
+        Mode::Link(_) if app.has_browser => vec![(ENTER, english("open")), BACK],
+        Mode::Help | Mode::Link(_) | Mode::Credentials(_) => vec![BACK],
         Mode::Browse => return commands(canvas, area, app, now),
     };
     let mut x = 1;
     for ((name, code), word) in keys {
+        let word = app.translations().translate(word);
         x = key_word(canvas, area, x, (name, word), code);
     }
 }

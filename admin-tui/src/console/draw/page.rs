@@ -58,15 +58,12 @@ pub fn page(canvas: &mut Canvas<'_>, mut area: Rect, app: &App, page: &Page) -> 
 fn diff_title(app: &App, history: &HistoryPage) -> String {
     let words = app.translations();
     if let (HistoryPhase::Confirm(_), Some((version, _))) = (&history.phase, history.rollback()) {
-        return words.format(
-            "Roll back to version {n}? This changes:",
-            &[("n", &version.to_string())],
-        );
+        return words.format("Roll back to version {n}? This changes:", &[("n", version)]);
     }
     let Some(version) = history.versions.get(history.selected) else {
         return String::new();
     };
-    let mut parts = vec![words.format("Version {n}", &[("n", &version.version.to_string())])];
+    let mut parts = vec![words.format("Version {n}", &[("n", version.version)])];
     parts.extend(version.author.iter().chain(&version.operation).cloned());
     parts.join(" · ")
 }
@@ -75,15 +72,8 @@ fn diff_title(app: &App, history: &HistoryPage) -> String {
 fn versions(canvas: &mut Canvas<'_>, area: Rect, app: &App, history: &HistoryPage) -> u16 {
     let (words, theme) = (app.translations(), canvas.theme);
     let width = usize::from(area.width);
-    let row = |cells: [&str; 4]| {
-        let cells = cells
-            .into_iter()
-            .zip([9, 17, width / 7, width.saturating_sub(29 + width / 7)]);
-        cells
-            .map(|(cell, width)| text::fit(&text::sanitise(cell), width))
-            .collect::<Vec<_>>()
-            .join(" ")
-    };
+    let widths = [9, 17, width / 7, width.saturating_sub(29 + width / 7)];
+    let row = |cells: [&str; 4]| text::fit_row(cells, widths);
     canvas.put(
         area,
         (0, 0),

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use ratatui::layout::Rect;
 
-use super::canvas::{Canvas, below};
+use super::canvas::{Canvas, below, strip};
 use super::{charts, list};
 use crate::console::app::App;
 use crate::console::grid::Tone;
@@ -59,15 +59,7 @@ fn chart_pair(canvas: &mut Canvas<'_>, area: Rect, [first, second]: &[DayChart; 
     let (width, height) = (area.width / 2, area.height * 3 / 5);
     if usize::from(width.saturating_sub(AXIS)) >= first.bars.len() {
         day_chart(canvas, Rect { width, ..area }, first);
-        day_chart(
-            canvas,
-            Rect {
-                x: area.x + width,
-                width,
-                ..area
-            },
-            second,
-        );
+        day_chart(canvas, strip(area, width, width), second);
     } else if area.height - height >= CHART_LINES_MIN {
         day_chart(canvas, Rect { height, ..area }, first);
         day_chart(canvas, below(area, height), second);
@@ -90,14 +82,7 @@ fn day_chart(canvas: &mut Canvas<'_>, area: Rect, chart: &DayChart) {
         (peak.unwrap_or(0).max(1), "")
     };
     canvas.put(area, (AXIS, 0), &chart.title, theme.strong());
-    for y in 1..=height {
-        let label = match y {
-            1 => format!("{top}{unit}"),
-            y if y == height => "0".to_owned(),
-            _ => String::new(),
-        };
-        canvas.put(area, (0, y), &format!("{label:>6}│"), dim);
-    }
+    charts::y_axis(canvas, area, (AXIS, height), &format!("{top}{unit}"));
     // Bars of unequal width would misrepresent their intervals.
     let room = area.width - AXIS;
     let count = u16::try_from(chart.bars.len())

@@ -3,7 +3,7 @@
 use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
 
-use super::canvas::{Canvas, line};
+use super::canvas::{Canvas, line, strip};
 use crate::console::act::UserAction;
 use crate::console::ask::InputPrompt;
 use crate::console::mouse::ClickAction;
@@ -27,11 +27,7 @@ pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &T
         (0, first, 'y'),
         (first + 5, inner.width.saturating_sub(first + 5), 'n'),
     ] {
-        let spot = Rect {
-            x: inner.x + x,
-            width,
-            ..line(inner, last)
-        };
+        let spot = strip(line(inner, last), x, width);
         canvas.add_hit_area(spot, ClickAction::Key(KeyCode::Char(key)));
     }
 }

@@ -88,9 +88,7 @@ fn run(client: &Client, job: Job, to: &Sender<Msg>) -> Result<Outcome, Failure> 
     let history = || ops::site_history().param("diff", true);
     match job {
         Job::Sections => Ok(Outcome::Sections(match client.call(ops::site_sections()) {
-            Err(Failure::Answered {
-                status: Some(403), ..
-            }) => Some(Vec::new()),
+            Err(failure) if failure.status() == Some(403) => Some(Vec::new()),
             sections => sections.ok(),
         })),
         Job::BaseVersion => {

@@ -3,7 +3,7 @@
 use crossterm::event::KeyCode;
 use strowger_api::SiteVersion;
 
-use super::{ESC, PageKey, YES};
+use super::{BACK, CANCEL, ENTER, PageKey, YES};
 use crate::console::form::job::Job;
 use crate::console::grid::{CursorMove, Tone};
 use crate::console::words::{Translations, english};
@@ -87,17 +87,17 @@ impl HistoryPage {
     pub(super) fn keys(&self, is_read_only: bool) -> Vec<PageKey> {
         let mut keys = match self.phase {
             HistoryPhase::RollingBack => return Vec::new(),
-            HistoryPhase::Previewing => return vec![(ESC, english("cancel"))],
+            HistoryPhase::Previewing => return vec![CANCEL],
             HistoryPhase::Confirm(_) => {
-                return vec![(YES, english("roll back")), (ESC, english("cancel"))];
+                return vec![(YES, english("roll back")), CANCEL];
             }
-            HistoryPhase::Versions => vec![(("Enter", KeyCode::Enter), english("full diff"))],
+            HistoryPhase::Versions => vec![(ENTER, english("full diff"))],
             HistoryPhase::Diff => Vec::new(),
         };
         if !is_read_only && self.rollback().is_some() {
             keys.push((("r", KeyCode::Char('r')), english("roll back")));
         }
-        keys.push((ESC, english("back")));
+        keys.push(BACK);
         keys
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use super::{ESC, PageKey, YES};
+use super::{BACK, CANCEL, PageKey, YES};
 use crate::cli::embedded_import::{
     CancelFlag, ColumnPreview, FileDigest, ImportEvent, ImportKind, ImportRun,
 };
@@ -254,7 +254,7 @@ impl ImportPage {
                     let count = self.result[*key]
                         .as_u64()
                         .filter(|count| *count > 0 || *key == "rejected")?;
-                    Some(words.format(text, &[("n", &count.to_string())]))
+                    Some(words.format(text, &[("n", count)]))
                 });
                 counts.collect::<Vec<_>>().join(" · ")
             }
@@ -265,13 +265,7 @@ impl ImportPage {
             (String::new(), Tone::Plain),
         ];
         if self.is_dry_run {
-            let row = |cells: [&str; 3]| {
-                let cells = cells.into_iter().zip([20, 16, width.saturating_sub(38)]);
-                cells
-                    .map(|(cell, width)| text::fit(&text::sanitise(cell), width))
-                    .collect::<Vec<_>>()
-                    .join(" ")
-            };
+            let row = |cells: [&str; 3]| text::fit_row(cells, [20, 16, width.saturating_sub(38)]);
             let headings = [
                 english("FILE COLUMN"),
                 english("READ AS"),
@@ -332,11 +326,11 @@ impl ImportPage {
 
     pub(super) fn keys(&self) -> Vec<PageKey> {
         match self.ended {
-            None => vec![(ESC, english("cancel"))],
+            None => vec![CANCEL],
             Some(_) if self.is_confirmable() => {
-                vec![(YES, english("import")), (ESC, english("back"))]
+                vec![(YES, english("import")), BACK]
             }
-            Some(_) => vec![(ESC, english("back"))],
+            Some(_) => vec![BACK],
         }
     }
 }

@@ -9,11 +9,11 @@ use strowger_api::{CallStats, CoverageInterval};
 use super::PastData;
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell,
-    optional_text_cell, priority_column, right, row, text_cell,
+    optional_text_cell, percent_cell, priority_column, right, row, text_cell,
 };
 use crate::console::target::TargetKind;
 use crate::console::view::View;
-use crate::console::views::{ViewContext, agent_label, percent};
+use crate::console::views::{ViewContext, agent_label};
 use crate::console::words::english;
 use crate::text;
 
@@ -271,12 +271,7 @@ fn hour_label(look: &ViewContext<'_>, at: Timestamp) -> String {
 }
 
 fn misses_goal(look: &ViewContext<'_>, one: &CallStats) -> bool {
-    let queue = look
-        .model
-        .board
-        .queues
-        .iter()
-        .find(|queue| queue.name == one.name);
+    let queue = look.model.queue(&one.name);
     one.sl_permille
         .zip(queue.and_then(|queue| queue.sl_goal_permille))
         .is_some_and(|(level, goal)| level < goal)
@@ -411,13 +406,6 @@ fn staffing_charts(look: &ViewContext<'_>, pool: &[CoverageInterval]) -> [DayCha
             pool.iter().map(calls).collect(),
         ),
     ]
-}
-
-fn percent_cell(permille: Option<u64>) -> Cell {
-    permille.map_or_else(
-        || optional_text_cell(None),
-        |share| text_cell(&percent(share)).with_sort_key(share),
-    )
 }
 
 fn decimal_cell(value: Option<f64>) -> Cell {

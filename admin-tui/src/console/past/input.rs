@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 
 use super::{PastData, PastModel, add_days, ladder, replay};
-use crate::console::app::{App, Mode, Notice};
+use crate::console::app::{App, Mode};
 use crate::console::ask::{InputPrompt, PromptPurpose};
 use crate::console::keys::ConsoleKeyAction;
 use crate::console::model::Topic;
@@ -119,7 +119,7 @@ impl App {
             "invalid day {day}: use a date such as 2026-11-22",
             &[("day", &*text::sanitise(typed))],
         );
-        self.notice = Some(Notice { text, is_bad: true });
+        self.show_error(text);
     }
 
     fn open_replay(&mut self, instant: Option<String>, call: Option<String>) {

@@ -5,8 +5,8 @@ use strowger_api::{Ladder, LadderStep, ops};
 
 use super::PastData;
 use crate::console::grid::{Tone, text_cell};
-use crate::console::target::{Target, TargetKind};
-use crate::console::views::{Line, LineStyle, ViewContext};
+use crate::console::target::TargetKind;
+use crate::console::views::{Line, ViewContext, styled};
 use crate::text;
 
 /// The text width of an 80-column terminal.
@@ -32,10 +32,9 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         }
         (Some(PastData::Refused(why)), _) => wrapped(why, Tone::Warn),
         // It stands for the first step, or the input guard would take the response for a moved selection.
-        (_, None) => vec![Line {
-            target: Some(Target::new(TargetKind::Ladder, &format!("{id}#0"))),
-            ..line(look.translate("loading…"), Tone::Dim)
-        }],
+        (_, None) => vec![
+            line(look.translate("loading…"), Tone::Dim).of(TargetKind::Ladder, &format!("{id}#0")),
+        ],
         _ => wrapped(look.translate("loading…"), Tone::Dim),
     }
 }
@@ -46,7 +45,7 @@ fn diagram(look: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
         lines.extend(wrapped(
             &look.format(
                 "{node} is not responding; its SIP messages are missing",
-                &[("node", node.as_str())],
+                &[("node", node)],
             ),
             Tone::Warn,
         ));
@@ -75,10 +74,7 @@ fn diagram(look: &ViewContext<'_>, call: &str, ladder: &Ladder) -> Vec<Line> {
             time.unwrap_or_default(),
             text::fit_right(peer(step), width)
         );
-        lines.push(Line {
-            target: Some(Target::new(TargetKind::Ladder, &format!("{call}#{index}"))),
-            ..line(&drawn, tone)
-        });
+        lines.push(line(&drawn, tone).of(TargetKind::Ladder, &format!("{call}#{index}")));
     }
     lines
 }
@@ -146,8 +142,5 @@ fn wrapped(long: &str, tone: Tone) -> Vec<Line> {
 }
 
 fn line(text: &str, tone: Tone) -> Line {
-    Line {
-        shape: LineStyle::Text(text_cell(text).tone(tone)),
-        target: None,
-    }
+    styled(text_cell(text).tone(tone))
 }

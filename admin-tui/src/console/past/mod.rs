@@ -18,7 +18,7 @@ use super::model::{Topic, TopicResponse};
 use super::view::View;
 use super::views::ViewContext;
 use crate::client::Client;
-use crate::error::{Failure, format_problem_short};
+use crate::error::Failure;
 
 /// The body of a response.
 #[derive(Clone, Debug, PartialEq)]
@@ -188,11 +188,7 @@ pub fn fetch(client: &Client, topic: Topic, path: &str) -> Result<TopicResponse,
         client.get(path).map(PastData::Ladder)
     };
     let data = match result {
-        Err(
-            failure @ Failure::Answered {
-                status: Some(_), ..
-            },
-        ) => PastData::Refused(format_problem_short(&failure.problem())),
+        Err(failure) if failure.status().is_some() => PastData::Refused(failure.summary()),
         other => other?,
     };
     Ok(TopicResponse::Past(

@@ -123,14 +123,10 @@ fn wait_row(look: &ViewContext<'_>, wait: &ReplayWait) -> Row {
             &[("result", look.display_state(result).as_str())],
         )
     });
-    let tone = if matches!(result, Some("abandoned" | "node_lost")) {
-        Tone::Bad
-    } else {
-        Tone::Plain
-    };
+    let tone = Tone::Bad.when(matches!(result, Some("abandoned" | "node_lost")));
     let cells = vec![
         text_cell(&contact_label(look, contact)),
-        text_cell(&look.display_state("queued")).tone(Tone::Warn),
+        look.state_cell("queued").tone(Tone::Warn),
         duration_cell(Some(wait.wait_ms)),
         duration_cell(wait.total_ms),
         optional_text_cell(then.as_deref()).tone(tone),
@@ -150,7 +146,7 @@ fn agent_row(look: &ViewContext<'_>, agent: &ReplayAgent) -> Row {
     };
     let details = contact.map(|contact| contact_label(look, contact));
     let name = if agent.former {
-        text_cell(&look.format("{agent} (former)", &[("agent", agent.id.as_str())]))
+        text_cell(&look.format("{agent} (former)", &[("agent", &agent.id)]))
     } else {
         text_cell(&agent_label(agent.name.as_deref(), &agent.id))
     };

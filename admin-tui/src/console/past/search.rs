@@ -66,12 +66,12 @@ pub(super) fn summary(look: &ViewContext<'_>) -> Vec<Cell> {
         Some(_) => english("page {n}: press [ for older results"),
         None => english("page {n}: no older results"),
     };
-    let number = (look.model.past.cursors.len() + 1).to_string();
+    let number = look.model.past.cursors.len() + 1;
     let warning = page
         .warning
         .iter()
         .map(|warning| text_cell(warning).tone(Tone::Warn));
-    std::iter::once(text_cell(&look.format(title, &[("n", number.as_str())])))
+    std::iter::once(text_cell(&look.format(title, &[("n", number)])))
         .chain(warning)
         .collect()
 }

@@ -16,10 +16,9 @@ impl Permissions {
     pub fn fetch(client: &Client) -> Result<Self, Failure> {
         match client.call(ops::session_permissions()) {
             Ok(ids) => Ok(Self(Some(ids.into_iter().collect()))),
-            Err(Failure::Answered {
-                status: Some(403 | 404),
-                ..
-            }) => Ok(Self::of_role(&client.call(ops::session_show())?.role)),
+            Err(failure) if matches!(failure.status(), Some(403 | 404)) => {
+                Ok(Self::of_role(&client.call(ops::session_show())?.role))
+            }
             Err(failure) => Err(failure),
         }
     }

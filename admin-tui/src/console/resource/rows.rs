@@ -15,10 +15,7 @@ pub fn resolve(model: &Model, target: &Target) -> Option<(&'static Entry, Value)
             return Some((listing.entry, listing.row(id)?.clone()));
         }
         TargetKind::Agent => ("Agents", json!(model.agent(id))),
-        TargetKind::Queue => (
-            "Queues",
-            json!(model.board.queues.iter().find(|one| one.name == id)),
-        ),
+        TargetKind::Queue => ("Queues", json!(model.queue(id))),
         TargetKind::Call => ("Calls", json!(model.call(id))),
         TargetKind::Talk => ("Call history", json!(model.cdr(id))),
         TargetKind::Unreached => (

@@ -2,10 +2,10 @@
 
 use strowger_planning::shifts::WORK;
 
-use super::{ViewContext, agent_label, agent_tone, percent};
+use super::{ViewContext, agent_label, agent_tone};
 use crate::console::grid::{
-    Column, Grid, Tone, duration_cell, left, optional_text_cell, priority_column, right, row,
-    text_cell,
+    Column, Grid, Tone, duration_cell, left, optional_text_cell, percent_cell, priority_column,
+    right, row, text_cell,
 };
 use crate::console::target::TargetKind;
 
@@ -40,13 +40,10 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
         let cells = vec![
             text_cell(&agent_label(one.name.as_deref(), &one.agent)),
             optional_text_cell(activity),
-            text_cell(&look.display_state(&one.state)).tone(agent_tone(&one.state)),
+            look.state_cell(&one.state).tone(agent_tone(&one.state)),
             text_cell(status).tone(tone),
             duration_cell(one.since_at.as_deref().and_then(|at| look.since(at))),
-            one.adherence_permille.map_or_else(
-                || optional_text_cell(None),
-                |share| text_cell(&percent(share)).with_sort_key(share),
-            ),
+            percent_cell(one.adherence_permille),
         ];
         row(TargetKind::Agent, &one.agent, cells).urgent(one.since_at.is_some())
     });

@@ -97,10 +97,7 @@ fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
         "pause_over" => look.format("{reason} (max {limit})", &values),
         "help" if reason.is_empty() => look.translate("needs help").to_owned(),
         "help" => look.format("needs help: {reason}", &values),
-        "hold" => {
-            let text = look.translate("caller on hold");
-            with_party(look, agent, text)
-        }
+        "hold" => with_party(look, agent, look.translate("caller on hold")),
         "long_talk" => with_party(look, agent, &look.format("typical: {limit}", &values)),
         "pause_follows" => look.format("next: {reason}", &values),
         "sign_out_follows" => look.translate("signing out").to_owned(),
@@ -118,8 +115,7 @@ fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> Strin
         .model
         .agent(&agent.id)
         .and_then(|agent| remote_party(look, agent));
-    let parts = party.into_iter().chain([reason.to_owned()]);
-    parts.collect::<Vec<_>>().join(", ")
+    party.map_or_else(|| reason.to_owned(), |party| format!("{party}, {reason}"))
 }
 
 /// All agents, those at work first.
@@ -136,7 +132,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             remark(look, agent),
             optional_text_cell(agent.extension.as_deref()),
             number_cell(agent.calls),
-            optional_text_cell(Some(queues.as_str()).filter(|queues| !queues.is_empty())),
+            optional_text_cell(text::non_empty(&queues)),
         ];
         if has_teams {
             cells[4..].rotate_right(1);
@@ -154,19 +150,16 @@ fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
     let caller = remote_party(look, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
         (_, true) => Some(look.translate("signing out").to_owned()),
-        (Some(reason), _) => {
-            Some(look.format("next: Not ready ({reason})", &[("reason", reason.as_str())]))
-        }
+        (Some(reason), _) => Some(look.format("next: Not ready ({reason})", &[("reason", reason)])),
         (None, false) => agent.reason.clone(),
     };
-    let chats = (agent.chats > 0)
-        .then(|| look.format("chats: {n}", &[("n", agent.chats.to_string().as_str())]));
+    let chats = (agent.chats > 0).then(|| look.format("chats: {n}", &[("n", agent.chats)]));
     let is_offline =
         agent.inbox_connected == Some(false) && (agent.state == "ready" || agent.chats > 0);
     let inbox = is_offline.then(|| look.translate("inbox offline").to_owned());
     let parts: Vec<String> = [caller, chats, next, inbox].into_iter().flatten().collect();
     let is_pending = agent.next_sign_out || agent.next_pause.is_some();
-    let tone = if is_pending { Tone::Warn } else { Tone::Plain };
+    let tone = Tone::Warn.when(is_pending);
     match parts.as_slice() {
         [] => optional_text_cell(None),
         parts => text_cell(&parts.join(", ")).tone(tone),
@@ -182,7 +175,7 @@ pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<Stri
     // The agent's phone is up, and rings at the other end.
     let calls = agent.state == "talking" && !party.talks;
     Some(if calls {
-        look.format("out: {who}", &[("who", who.as_str())])
+        look.format("out: {who}", &[("who", &who)])
     } else {
         who
     })
@@ -201,7 +194,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
             text_cell(&look.agent_state(agent)).tone(agent_tone(&agent.state)),
         ),
         look.field("duration", duration_cell(look.since(&agent.since_at))),
-        look.field("since", text_cell(&look.model.local_time(&agent.since_at))),
+        look.field("since", look.time_cell(&agent.since_at)),
         look.field("details", remark(look, agent)),
         look.field("extension", optional_text_cell(agent.extension.as_deref())),
         look.field("calls answered", number_cell(agent.calls)),
@@ -213,14 +206,9 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
             .of(TargetKind::Queue, queue)
     }));
     if let Some(call) = &agent.call {
-        let mut call = call::party_lines(look, call);
-        if let Some(first) = call.first_mut() {
-            first.target = agent
-                .call
-                .as_deref()
-                .map(|id| Target::new(TargetKind::Call, id));
-        }
-        lines.extend(call);
+        let mut parties = call::party_lines(look, call).into_iter();
+        lines.extend(parties.next().map(|first| first.of(TargetKind::Call, call)));
+        lines.extend(parties);
     }
     lines.extend(outcomes::today(look, target));
     lines

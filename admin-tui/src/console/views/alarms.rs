@@ -7,7 +7,7 @@ use super::campaigns::CAMPAIGN_IDLE;
 use super::talks::{CALLS_UNWRITTEN, REPORT_MISSING};
 use super::targets::{CANARY_ROLLED_BACK, TARGET_BREACHED};
 use super::{
-    Line, ViewContext, heading, name_of, percent, plain, short_label, target_name, wrapped,
+    Line, ViewContext, heading, percent, plain, short_label, short_name, target_name, wrapped,
 };
 use crate::console::grid::{
     Column, Grid, Row, Tone, duration_cell, left, number_cell, right, row, text_cell,
@@ -15,6 +15,7 @@ use crate::console::grid::{
 use crate::console::model::Model;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
+use crate::console::words::english;
 use crate::text;
 
 /// The code of the alarm that an agent calls for help.
@@ -85,11 +86,10 @@ fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
 }
 
 fn goal_row(look: &ViewContext<'_>, late: &BelowGoal<'_>) -> Row {
-    let (level, goal) = (percent(late.level), percent(late.goal));
     let values = [
-        ("queue", late.queue.name.as_str()),
-        ("level", level.as_str()),
-        ("goal", goal.as_str()),
+        ("queue", late.queue.name.clone()),
+        ("level", percent(late.level)),
+        ("goal", percent(late.goal)),
     ];
     let what = look.format(
         "{queue}: service level {level} in the last 30 minutes, goal {goal}",
@@ -149,7 +149,7 @@ fn meant(alarm: &Alarm) -> Target {
 }
 
 /// True if an alarm is about calls.
-pub fn has_calls(model: &Model) -> bool {
+pub fn has_call_alarms(model: &Model) -> bool {
     let mut alarms = model.board.alarms.iter();
     alarms.any(|alarm| kind(&alarm.code) == Some(TargetKind::Call))
 }
@@ -171,55 +171,39 @@ pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
 /// People who are nobody's fault, but wait.
 fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let unheard = look.model.mailboxes.iter().filter(|one| one.new > 0);
-    let (mut messages, mut names) = (0, Vec::new());
-    for mailbox in unheard {
-        messages += mailbox.new;
-        names.push(mailbox.name.as_str());
-    }
-    let (unreached, count) = (look.model.board.unreached, messages.to_string());
-    let names = names.join(", ");
-    let values = [("n", count.as_str()), ("names", names.as_str())];
-    let messages = (messages > 0).then(|| {
-        let what = look.format("new voicemail: {n} ({names})", &values);
-        (
-            View::Mailboxes,
-            what,
-            look.translate("press 0 to view"),
-            messages,
-        )
-    });
-    let number_of = unreached.to_string();
-    let callers = (unreached > 0).then(|| {
-        let values = [("n", number_of.as_str())];
-        let what = look.format("abandoned callers not yet reached: {n}", &values);
-        (
-            View::Unreached,
-            what,
-            look.translate("press 9 to view"),
-            unreached,
-        )
-    });
-    let waiting = conversations_waiting(look.model);
-    let conversations = (waiting > 0).then(|| {
-        let count = waiting.to_string();
-        let values = [("n", count.as_str())];
-        let what = look.format("conversations waiting: {n}", &values);
+    let names: Vec<&str> = unheard.clone().map(|one| one.name.as_str()).collect();
+    let tasks = [
         (
             View::Conversations,
+            conversations_waiting(look.model),
+            english("conversations waiting: {n}"),
+            english("press X to view"),
+        ),
+        (
+            View::Unreached,
+            look.model.board.unreached,
+            english("abandoned callers not yet reached: {n}"),
+            english("press 9 to view"),
+        ),
+        (
+            View::Mailboxes,
+            unheard.map(|one| one.new).sum(),
+            english("new voicemail: {n} ({names})"),
+            english("press 0 to view"),
+        ),
+    ];
+    let tasks = tasks.into_iter().filter(|(_, count, ..)| *count > 0);
+    let rows = tasks.map(|(view, count, what, next)| {
+        let what = look.format(
             what,
-            look.translate("press X to view"),
-            waiting,
-        )
-    });
-    let tasks = conversations.into_iter().chain(callers).chain(messages);
-    let rows = tasks.map(|(view, what, next, count)| {
-        let dash = || text_cell("");
+            &[("n", count.to_string()), ("names", names.join(", "))],
+        );
         let cells = vec![
             text_cell(&what),
-            text_cell(next),
-            dash(),
+            text_cell(look.translate(next)),
+            text_cell(""),
             number_cell(count),
-            dash(),
+            text_cell(""),
         ];
         row(TargetKind::List, view.title(), cells)
     });
@@ -259,9 +243,7 @@ fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
         let told = alarm.names.get(at).filter(|name| !name.is_empty());
         match (told, kind) {
             (Some(name), _) if name != id => name.clone(),
-            (_, Some(TargetKind::Agent)) => {
-                short_label(look.model, id, name_of(look.model, Some(id)))
-            }
+            (_, Some(TargetKind::Agent)) => short_name(look.model, id),
             (_, Some(kind)) => target_name(look.model, &Target::new(kind, id)),
             (_, None) => id.clone(),
         }
@@ -286,18 +268,16 @@ fn pauses(look: &ViewContext<'_>, queue: Option<&String>) -> String {
 
 /// The fault, and the next step, in the language of the user.
 fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
-    let (about, count) = (names(look, alarm).join(", "), alarm.count.to_string());
-    let pauses = pauses(look, alarm.about.first());
-    let mut queues = look.model.board.queues.iter();
-    let queue = queues.find(|queue| alarm.about.first() == Some(&queue.name));
-    let waiting = queue.map_or(0, BoardQueue::all_waiting).to_string();
-    let paused = queue.map_or(0, |queue| queue.paused).to_string();
+    let queue = alarm.about.first().and_then(|name| look.model.queue(name));
     let values = [
-        ("about", about.as_str()),
-        ("count", count.as_str()),
-        ("waiting", waiting.as_str()),
-        ("paused", paused.as_str()),
-        ("pauses", pauses.as_str()),
+        ("about", names(look, alarm).join(", ")),
+        ("count", alarm.count.to_string()),
+        (
+            "waiting",
+            queue.map_or(0, BoardQueue::all_waiting).to_string(),
+        ),
+        ("paused", queue.map_or(0, |queue| queue.paused).to_string()),
+        ("pauses", pauses(look, alarm.about.first())),
     ];
     let own = |key: &str, english: &str| match look.words.find(key) {
         Some(_) => look.format(key, &values),
@@ -314,7 +294,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let what = own(&key, &alarm.what);
     match &alarm.acknowledged_by {
         Some(by) => {
-            let by = look.format("acknowledged by {who}", &[("who", by.as_str())]);
+            let by = look.format("acknowledged by {who}", &[("who", by)]);
             (format!("✓ {what}"), format!("{by}; {next}"))
         }
         None => (what, next),
@@ -339,10 +319,8 @@ fn over(look: &ViewContext<'_>, wanted: &str) -> Line {
     let Some(kind) = kind(code).filter(|_| !about.is_empty()) else {
         return plain(look.translate("alarm cleared"));
     };
-    let about_name = target_name(look.model, &Target::new(kind, about));
-    let values = [("about", about_name.as_str())];
-    let text = look.format("alarm cleared: {about}", &values);
-    plain(&text).of(kind, about)
+    let name = target_name(look.model, &Target::new(kind, about));
+    plain(&look.format("alarm cleared: {about}", &[("about", name)])).of(kind, about)
 }
 
 /// An alarm with its full text and everything it concerns.
@@ -364,11 +342,10 @@ pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
     }
     lines.push(heading(look.translate("Affected")));
     for name in &alarm.about {
-        let target = kind(&alarm.code).map(|kind| Target::new(kind, name));
-        let shown = target.as_ref().map(|one| target_name(look.model, one));
-        let mut line = plain(shown.as_ref().unwrap_or(name));
-        line.target = target;
-        lines.push(line);
+        lines.push(match kind(&alarm.code) {
+            Some(kind) => plain(&target_name(look.model, &Target::new(kind, name))).of(kind, name),
+            None => plain(name),
+        });
     }
     let severity = text_cell(look.translate(&alarm.severity)).tone(tone(alarm));
     lines.extend([

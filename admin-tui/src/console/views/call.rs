@@ -5,7 +5,7 @@ use strowger_api::{Call, Leg, Quality};
 
 use super::calls::{name, position_cell, tone};
 use super::card::contact;
-use super::{Line, ViewContext, agent_label, field, heading, name_of, starred};
+use super::{Line, ViewContext, field, heading, starred};
 use crate::console::grid::{Tone, duration_cell, optional_text_cell, text_cell};
 use crate::console::target::TargetKind;
 use crate::console::words::english;
@@ -56,23 +56,15 @@ pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     }
     lines.push(look.field("number", text_cell(super::calls::external_number(call))));
     if let Some(agent) = &call.agent {
-        let who = agent_label(name_of(look.model, Some(agent)), agent);
+        let who = super::cases::agent_display_name(look.model, agent);
         lines.push(
             look.field("agent", text_cell(&who))
                 .of(TargetKind::Agent, agent),
         );
     }
-    if let Some(queue) = &call.queue {
-        lines.push(
-            look.field("queue", text_cell(queue))
-                .of(TargetKind::Queue, queue),
-        );
-    }
+    lines.extend(look.link(english("queue"), TargetKind::Queue, call.queue.as_deref()));
     lines.extend([
-        look.field(
-            "state",
-            text_cell(&look.display_state(&call.state)).tone(tone(call)),
-        ),
+        look.field("state", look.state_cell(&call.state).tone(tone(call))),
         look.field("duration", duration_cell(look.since(&call.started_at))),
     ]);
     let waited = call.wait_ms;
@@ -114,17 +106,9 @@ fn technical(look: &ViewContext<'_>, call: &Call) -> Vec<Line> {
         look.field("call", text_cell(&call.id)),
         look.field("from", text_cell(&call.from)),
         look.field("to", text_cell(&call.to)),
-        look.field(
-            "started",
-            text_cell(&look.model.local_time(&call.started_at)),
-        ),
+        look.field("started", look.time_cell(&call.started_at)),
     ];
-    if let Some(node) = &call.node {
-        lines.push(
-            look.field("node", text_cell(node))
-                .of(TargetKind::Node, node),
-        );
-    }
+    lines.extend(look.link(english("node"), TargetKind::Node, call.node.as_deref()));
     lines.push(look.field("address", text_cell(&anchored)));
     for leg in &call.legs {
         let mut parties = call.parties.iter();
@@ -153,13 +137,11 @@ fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
     };
     let mut parts = Vec::new();
     if let (Some(mos), Some(worst)) = (quality.mos, quality.mos_worst) {
-        let (mos, worst) = (mos.to_string(), worst.to_string());
-        let values = [("mos", mos.as_str()), ("worst", worst.as_str())];
+        let values = [("mos", mos), ("worst", worst)];
         parts.push(look.format("MOS {mos} (worst {worst})", &values));
     }
     let mut part = |text: &str, value: Option<String>| {
-        let value = value.map(|value| look.format(text, &[("value", value.as_str())]));
-        parts.extend(value);
+        parts.extend(value.map(|value| look.format(text, &[("value", value)])));
     };
     let ms = |ms: Option<u64>| ms.map(|ms| format!("{ms} ms"));
     part(
@@ -173,20 +155,21 @@ fn sound_line(look: &ViewContext<'_>, quality: &Quality) -> Line {
         quality.silent_ms.map(text::duration),
     );
     let is_bad = quality.mos.is_some_and(|mos| mos < MOS_BAD);
-    let tone = if is_bad { Tone::Warn } else { Tone::Plain };
+    let tone = Tone::Warn.when(is_bad);
     field(name, text_cell(&parts.join(", ")).tone(tone))
 }
 
 fn leg_lines(look: &ViewContext<'_>, leg: &Leg, codec: Option<&str>) -> [Line; 6] {
     let title = format!("{} {} {}", leg.party, leg.direction, leg.id);
-    let answered = leg.answered_at.as_deref();
-    let answered = answered.map(|time| look.model.local_time(time));
     [
         heading(&title),
-        look.field("state", text_cell(&look.display_state(&leg.state))),
+        look.field("state", look.state_cell(&leg.state)),
         look.field("codec", optional_text_cell(codec)),
         look.field("remote", optional_text_cell(leg.remote.as_deref())),
-        look.field("answered", optional_text_cell(answered.as_deref())),
+        look.field(
+            "answered",
+            look.optional_time_cell(leg.answered_at.as_deref()),
+        ),
         field("Call-ID", text_cell(&leg.sip_call_id)),
     ]
 }

@@ -2,7 +2,7 @@
 
 use strowger_api::{AgentParty, Call};
 
-use super::{ViewContext, name_of, outsider, short_label, short_labels};
+use super::{ViewContext, outsider, short_labels, short_name};
 use crate::console::grid::{
     Cell, Column, Grid, Tone, duration_cell, left, optional_number_cell, optional_text_cell,
     priority_column, right, row, text_cell,
@@ -34,8 +34,7 @@ pub fn stuck(look: &ViewContext<'_>) -> Grid {
             super::cases::agent_display_name(look.model, party)
         };
         let ago = call.since_at.as_deref().map(|since| look.ago(since));
-        let ago = ago.unwrap_or_default();
-        let values = [("party", party.as_str()), ("time", ago.as_str())];
+        let values = [("party", party), ("time", ago.unwrap_or_default())];
         let odd = match call.why.as_str() {
             "no_sound_from" => look.format("no audio from {party}, {time}", &values),
             "no_sound_to" => look.format("no audio to {party}", &values),
@@ -133,7 +132,7 @@ fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
     let stuck = model.board.stuck.iter();
     let stuck = stuck.map(|one| (&one.call, &one.name, &one.from, one.agent.as_ref()));
     let mut known = callers.chain(stuck);
-    let label = |agent: &String| short_label(model, agent, name_of(model, Some(agent)));
+    let label = |agent: &String| short_name(model, agent);
     // The board names the first caller, who may have left.
     let has_left = model.call(id).is_some_and(|call| call.now_from.is_some());
     if let Some((_, name, from, agent)) = known.find(|(call, ..)| *call == id && !has_left) {
@@ -155,7 +154,7 @@ pub(super) fn position_cell(call: &Call) -> Cell {
 fn state(look: &ViewContext<'_>, call: &Call) -> Cell {
     let (from, to) = (&call.sound.no_sound_from, &call.sound.no_sound_to);
     if from.is_empty() && to.is_empty() {
-        text_cell(&look.display_state(&call.state)).tone(tone(call))
+        look.state_cell(&call.state).tone(tone(call))
     } else {
         text_cell(look.translate("no audio")).tone(Tone::Bad)
     }

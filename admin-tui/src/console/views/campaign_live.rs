@@ -61,12 +61,10 @@ fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
     let Some(dialer) = &campaign.dialer else {
         return Vec::new();
     };
-    let [ringing, ready, surplus] = [dialer.ringing, dialer.ready_agents, dialer.surplus_allowed]
-        .map(|count| count.to_string());
     let values = [
-        ("ringing", ringing.as_str()),
-        ("ready", ready.as_str()),
-        ("surplus", surplus.as_str()),
+        ("ringing", dialer.ringing),
+        ("ready", dialer.ready_agents),
+        ("surplus", dialer.surplus_allowed),
     ];
     let pace = look.format(
         "{ringing} ringing, {ready} Ready, {surplus} surplus allowed",
@@ -82,7 +80,7 @@ fn pacing(look: &ViewContext<'_>, campaign: &Campaign) -> Vec<Line> {
         dialer.abandoned,
         dialer.answered
     );
-    let tone = if rate > limit { Tone::Bad } else { Tone::Plain };
+    let tone = Tone::Bad.when(rate > limit);
     vec![
         look.field("pacing", cell(&pace)),
         look.field("abandon rate", cell(&abandoned).tone(tone)),
@@ -171,7 +169,7 @@ fn survey(look: &ViewContext<'_>, results: &CampaignResults) -> Vec<Line> {
         let is_full = one.quota.is_some_and(|quota| one.count >= quota);
         lines.push(field(
             &one.question,
-            cell(&shown).tone(if is_full { Tone::Good } else { Tone::Plain }),
+            cell(&shown).tone(Tone::Good.when(is_full)),
         ));
     }
     lines

@@ -6,12 +6,13 @@ use super::cases::{agent_display_name, indented};
 use super::talks::alarm_lines;
 use super::{Line, ViewContext, campaign_live, field, heading, outsider, plain, styled, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell as cell,
+    Cell, Column, Grid, Tone, left, number_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
 use crate::console::view::View;
+use crate::console::words::english;
 use crate::text;
 
 /// The code of the alarm that nobody calls for a campaign.
@@ -53,10 +54,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 }
 
 fn title(campaign: &Campaign) -> &str {
-    match campaign.title.as_str() {
-        "" => &campaign.name,
-        title => title,
-    }
+    text::non_empty(&campaign.title).unwrap_or(&campaign.name)
 }
 
 /// True if customers may be called, and no agent is at work who could.
@@ -106,10 +104,7 @@ fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
 fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
     let next = campaign.hours_change_at.as_deref();
     match next.and_then(|time| look.until(time)) {
-        Some(left) => {
-            let span = look.format_duration(left);
-            look.format("opens in {time}", &[("time", span.as_str())])
-        }
+        Some(left) => look.format("opens in {time}", &[("time", look.format_duration(left))]),
         None => look.translate("outside hours").to_owned(),
     }
 }
@@ -142,12 +137,11 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
         look.field("calls today", today(campaign)),
         hours(look, campaign),
     ]);
-    if let Some(queue) = &campaign.queue {
-        lines.push(
-            look.field("queue", cell(queue))
-                .of(TargetKind::Queue, queue),
-        );
-    }
+    lines.extend(look.link(
+        english("queue"),
+        TargetKind::Queue,
+        campaign.queue.as_deref(),
+    ));
     if let Some(rule) = &campaign.when {
         lines.push(heading(look.translate("Selection rule")));
         lines.extend(wrapped(rule));
@@ -171,12 +165,10 @@ fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
 /// How far the rule of a campaign has looked at customers.
 fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
     let round = campaign.round.as_ref()?;
-    let (customers, made) = (round.customers.to_string(), round.made.to_string());
-    let at = look.model.local_time(&round.begun_at);
     let values = [
-        ("n", customers.as_str()),
-        ("made", made.as_str()),
-        ("time", at.as_str()),
+        ("n", round.customers.to_string()),
+        ("made", round.made.to_string()),
+        ("time", look.model.local_time(&round.begun_at)),
     ];
     let told = look.format("{time}: {n} evaluated, {made} new tasks", &values);
     Some(plain(&told))
@@ -204,12 +196,8 @@ fn line(look: &ViewContext<'_>, task: &Task) -> Line {
     let agent = task.agent.as_ref();
     let agent = agent.or(task.attempts.last().map(|last| &last.agent));
     let agent = agent.map(|id| agent_display_name(look.model, id));
-    let why = if task.note.is_empty() {
-        &task.why
-    } else {
-        &task.note
-    };
-    let parts = [agent.as_deref().unwrap_or_default(), why.as_str()];
+    let why = text::non_empty(&task.note).unwrap_or(&task.why);
+    let parts = [agent.as_deref().unwrap_or_default(), why];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
     let parts: Vec<&str> = parts.collect();
     let told = format!("{state} {who} {}", parts.join(", "));
@@ -262,9 +250,6 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     };
     let campaign = name(look.model, &task.campaign);
     let campaign = campaign.unwrap_or_else(|| task.campaign.clone());
-    let due = look.model.local_time(&task.due_at);
-    let agent = task.agent.as_deref();
-    let agent = agent.map(|id| agent_display_name(look.model, id));
     let who = look.field("customer", cell(&person(task)));
     let mut lines = vec![
         heading(&person(task)),
@@ -276,13 +261,11 @@ pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("campaign", cell(&campaign))
             .of(TargetKind::Campaign, &task.campaign),
         look.field("state", cell(&look.scoped_state_label("task", &task.state))),
-        look.field("not before", cell(&due)),
-        look.field("scheduled by", optional_text_cell(agent.as_deref())),
+        look.field("not before", look.time_cell(&task.due_at)),
+        look.field("scheduled by", look.agent_cell(task.agent.as_deref())),
     ];
     lines.extend(campaign_live::response(look, task));
-    if let Some(case) = &task.case {
-        lines.push(look.field("case", cell(case)).of(TargetKind::Case, case));
-    }
+    lines.extend(look.link(english("case"), TargetKind::Case, task.case.as_deref()));
     for (title, told) in [
         (look.translate("Reason"), &task.why),
         (look.translate("Note"), &task.note),
@@ -325,12 +308,10 @@ pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     }
     let sum = &trial.sum;
     let title = name(look.model, campaign).unwrap_or_else(|| campaign.to_owned());
-    let numbers = [sum.customers, sum.found, sum.callable].map(|count| count.to_string());
-    let [customers, found, callable] = &numbers;
     let values = [
-        ("n", customers.as_str()),
-        ("found", found.as_str()),
-        ("callable", callable.as_str()),
+        ("n", sum.customers),
+        ("found", sum.found),
+        ("callable", sum.callable),
     ];
     let told = look.format(
         "{found} of {n} customers match, {callable} would be called",
@@ -347,8 +328,7 @@ pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
         let told = format!("{told} {}", person.number.as_deref().unwrap_or("-"));
         lines.push(plain(&told).of(TargetKind::Customer, &person.customer));
         if let Some(hindrance) = &person.hindrance {
-            let values = [("why", hindrance.as_str())];
-            let told = look.format("skipped: {why}", &values);
+            let told = look.format("skipped: {why}", &[("why", hindrance)]);
             lines.push(styled(cell(&format!("    {told}")).tone(Tone::Warn)));
         }
         lines.extend(person.why.iter().flat_map(|why| indented(why)));

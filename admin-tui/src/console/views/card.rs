@@ -22,15 +22,13 @@ pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let standing = card.map(|card| &card.standing);
     lines.extend(standing.into_iter().flat_map(|one| advice(look, one)));
     let by_rule = standing.and_then(|standing| standing.tier.as_deref());
-    let owner = customer.owner.as_deref();
-    let owner = owner.map(|id| agent_display_name(look.model, id));
     lines.extend([
         look.field(
             "tier",
             optional_text_cell(customer.tier.as_deref().or(by_rule)),
         ),
         look.field("numbers", cell(&customer.numbers.join("  "))),
-        look.field("owner", optional_text_cell(owner.as_deref())),
+        look.field("owner", look.agent_cell(customer.owner.as_deref())),
     ]);
     let fields = customer.fields.iter();
     lines.extend(fields.map(|(name, value)| field(&text::sanitise(name), cell(value))));
@@ -61,11 +59,10 @@ fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
         lines.extend(offer);
     }
     for missing in &standing.missing {
-        let question = match missing.ask.as_str() {
-            "" => missing.title.as_str(),
-            ask => ask,
-        };
-        let values = [("question", question)];
+        let values = [(
+            "question",
+            text::non_empty(&missing.ask).unwrap_or(&missing.title),
+        )];
         lines.extend(wrapped(&look.format("to ask: {question}", &values)));
     }
     for known in &standing.unconfirmed {
@@ -100,12 +97,7 @@ fn records(of_kind: &CustomerRecords) -> Vec<Line> {
     if of_kind.records.is_empty() {
         return Vec::new();
     }
-    let title = if kind.title.is_empty() {
-        &kind.name
-    } else {
-        &kind.title
-    };
-    let mut lines = vec![heading(title)];
+    let mut lines = vec![heading(text::non_empty(&kind.title).unwrap_or(&kind.name))];
     lines.extend(of_kind.records.iter().map(|record| {
         let values = kind.fields.iter();
         let values = values.filter_map(|field| record.fields.get(&field.name));

@@ -3,11 +3,12 @@
 use strowger_api::{Case, CaseCount, PastVersion, Timestamp};
 
 use super::{
-    LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_label,
+    LINE_WIDTH, Line, ViewContext, agent_label, field, heading, outsider, plain, short_name,
     styled, wrapped,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell as cell,
+    Cell, Column, Grid, Tone, left, number_cell, optional_text_cell, ranked_cell, right, row,
+    text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
@@ -42,18 +43,14 @@ pub static CAUSES: [Column; 6] = [
 pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
     let page = &look.model.cases;
     let rows = page.cases.iter().map(|case| {
-        let opened = look.since(&case.opened_at);
         let cells = vec![
             cell(&customer(case)),
             cell(&case.title),
             next_date(look, case),
             owner(look, case),
             optional_text_cell(case.step.as_deref()),
-            opened.map_or_else(
-                || optional_text_cell(None),
-                |ms| cell(&look.format_duration(ms)).with_sort_key(ms),
-            ),
-            optional_text_cell(Some(case.subject.as_str()).filter(|subject| !subject.is_empty())),
+            ranked_cell(look.since(&case.opened_at), |ms| look.format_duration(ms)),
+            optional_text_cell(text::non_empty(&case.subject)),
         ];
         // The filter also finds a case by its kind, its product, and the ids of people.
         let people = [
@@ -98,8 +95,7 @@ fn next_date(look: &ViewContext<'_>, case: &Case) -> Cell {
         return optional_text_cell(None);
     };
     let left = look.until(time);
-    let span = look.format_duration(left.unwrap_or(late));
-    let values = [("time", span.as_str())];
+    let values = [("time", look.format_duration(left.unwrap_or(late)))];
     let said = match (left, is_call) {
         (Some(_), true) => look.format("call in {time}", &values),
         (Some(_), false) => look.format("in {time}", &values),
@@ -125,10 +121,7 @@ fn owner(look: &ViewContext<'_>, case: &Case) -> Cell {
 /// The owner of a case as people read it: an agent by name, `team:service` as team service.
 pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
     let label = match owner.split_once(':') {
-        Some(("agent", id)) => {
-            let name = model.agent(id).and_then(|agent| agent.name.as_deref());
-            short_label(model, id, name)
-        }
+        Some(("agent", id)) => short_name(model, id),
         Some(("team", name)) => format!("{} {name}", words.translate("team")),
         Some(("queue", name)) => format!("{} {name}", words.translate("queue")),
         _ => owner.to_owned(),
@@ -169,10 +162,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(case) = look.model.case.as_deref().filter(|case| case.id == id) else {
         return Vec::new();
     };
-    let moment = |time: &Option<Timestamp>| {
-        let time = time.as_deref().map(|time| look.model.local_time(time));
-        optional_text_cell(time.as_deref())
-    };
+    let moment = |time: &Option<Timestamp>| look.optional_time_cell(time.as_deref());
     let mut lines = vec![heading(&format!("{}: {}", case.title, customer(case)))];
     if !case.subject.is_empty() {
         lines.extend(wrapped(&case.subject));
@@ -182,17 +172,16 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         Some(customer) => who.of(TargetKind::Customer, customer),
         None => who,
     });
-    let due = look.field("due date", moment(&case.due_at));
     lines.extend([
         look.field("number", optional_text_cell(case.call_back_to.as_deref())),
         look.field("state", state(look, case)),
         look.field("next deadline", next_date(look, case)),
-        due,
+        look.field("due date", moment(&case.due_at)),
         look.field("callback due", moment(&case.call_back_at)),
         look.field("assigned to", owner(look, case)),
         look.field("step", optional_text_cell(case.step.as_deref())),
         look.field("step due", moment(&case.step_due_at)),
-        look.field("opened", moment(&Some(case.opened_at.clone()))),
+        look.field("opened", look.time_cell(&case.opened_at)),
     ]);
     if case.reopened > 0 {
         lines.push(look.field("reopened", number_cell(case.reopened)));
@@ -265,16 +254,10 @@ pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> V
 pub fn causes(look: &ViewContext<'_>) -> Grid {
     let causes = &look.model.causes;
     let count_row = |count: &CaseCount, what: &str, none: &str| {
-        let about = match (count.title.as_str(), count.name.as_str()) {
-            ("", "") => none,
-            ("", name) => name,
-            (title, _) => title,
-        };
-        let late = if count.overdue > 0 {
-            Tone::Bad
-        } else {
-            Tone::Plain
-        };
+        let about = text::non_empty(&count.title)
+            .or(text::non_empty(&count.name))
+            .unwrap_or(none);
+        let late = Tone::Bad.when(count.overdue > 0);
         let cells = vec![
             cell(about),
             cell(what),

@@ -4,16 +4,14 @@ use std::cmp::Reverse;
 
 use strowger_api::{Conversation, ConversationMessage, Explanation, MessageProblem};
 
-use super::queues::percent_cell;
-use super::{
-    LINE_WIDTH, Line, ViewContext, heading, name_of, outsider, plain, short_label, styled, wrapped,
-};
+use super::{LINE_WIDTH, Line, ViewContext, heading, outsider, plain, short_name, styled, wrapped};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell,
-    priority_column, right, row, text_cell,
+    percent_cell, priority_column, right, row, text_cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
+use crate::console::words::english;
 use crate::{limits, text};
 
 pub static COLUMNS: [Column; 6] = [
@@ -190,7 +188,7 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
 fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     let agent = conversation.agent.as_ref().or(conversation.owner.as_ref());
     let agent = agent
-        .map(|id| short_label(look.model, id, name_of(look.model, agent)))
+        .map(|id| short_name(look.model, id))
         .unwrap_or_else(|| "-".to_owned());
     let until = conversation
         .snoozed_until
@@ -256,24 +254,22 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             .iter()
             .map(|claimed| look.field("unverified", text_cell(claimed))),
     );
-    lines.extend(one.customer.iter().map(|id| {
-        look.field("customer", text_cell(id))
-            .of(TargetKind::Customer, id)
-    }));
-    lines.extend(
-        one.case
-            .iter()
-            .map(|id| look.field("case", text_cell(id)).of(TargetKind::Case, id)),
-    );
+    lines.extend(look.link(
+        english("customer"),
+        TargetKind::Customer,
+        one.customer.as_deref(),
+    ));
+    lines.extend(look.link(english("case"), TargetKind::Case, one.case.as_deref()));
     lines.extend(
         one.outcome
             .iter()
             .map(|outcome| look.field("outcome", text_cell(outcome))),
     );
-    lines.extend(one.merged_into.iter().map(|id| {
-        look.field("merged into", text_cell(id))
-            .of(TargetKind::Conversation, id)
-    }));
+    lines.extend(look.link(
+        english("merged into"),
+        TargetKind::Conversation,
+        one.merged_into.as_deref(),
+    ));
     lines.push(heading(look.translate("Latest messages")));
     lines.extend(
         transcript
@@ -343,7 +339,7 @@ fn message_lines(look: &ViewContext<'_>, message: &ConversationMessage) -> Vec<L
 
 fn offer_lines(look: &ViewContext<'_>, offer: &Explanation) -> Vec<Line> {
     let agents = offer.winners.join(", ");
-    let offered = look.format("offered to {agent}", &[("agent", agents.as_str())]);
+    let offered = look.format("offered to {agent}", &[("agent", &agents)]);
     let mut lines = wrapped(&format!(
         "{} {offered} ({})",
         look.model.local_time(&offer.at),

@@ -2,7 +2,7 @@
 
 use strowger_api::{AbandonedCaller, Customer};
 
-use super::{Line, ViewContext, agent_label, agent_tone, heading, name_of, outsider, short_label};
+use super::{Line, ViewContext, agent_label, agent_tone, heading, outsider, short_name};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
     row, text_cell,
@@ -73,14 +73,8 @@ pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("number", text_cell(&caller.from)),
         look.field("abandons", number_cell(caller.times)),
         look.field("total wait", duration_cell(Some(caller.waited_ms))),
-        look.field(
-            "first abandon",
-            text_cell(&look.model.local_time(&caller.since_at)),
-        ),
-        look.field(
-            "last abandon",
-            text_cell(&look.model.local_time(&caller.last_at)),
-        ),
+        look.field("first abandon", look.time_cell(&caller.since_at)),
+        look.field("last abandon", look.time_cell(&caller.last_at)),
         look.field("queue", text_cell(&caller.queue))
             .of(TargetKind::Queue, &caller.queue),
         look.field("status", present(look, caller)),
@@ -98,11 +92,11 @@ pub fn abandoned_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
 pub fn callbacks(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.callbacks.iter().map(|callback| {
         let agent = callback.agent.as_ref();
-        let agent = agent.map(|id| short_label(look.model, id, name_of(look.model, Some(id))));
+        let agent = agent.map(|id| short_name(look.model, id));
         let cells = vec![
             text_cell(&outsider(callback.name.as_deref(), &callback.number)),
             text_cell(&callback.queue),
-            text_cell(&look.display_state(&callback.state)),
+            look.state_cell(&callback.state),
             duration_cell(look.since(&callback.taken_at)),
             number_cell(callback.attempts),
             optional_text_cell(agent.as_deref()),
@@ -116,22 +110,18 @@ pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(callback) = look.model.callbacks.iter().find(|one| one.id == id) else {
         return Vec::new();
     };
-    let next = callback
-        .next_at
-        .as_deref()
-        .map(|time| look.model.local_time(time));
     vec![
         heading(&outsider(callback.name.as_deref(), &callback.number)),
         look.field("number", text_cell(&callback.number)),
-        look.field("state", text_cell(&look.display_state(&callback.state))),
+        look.field("state", look.state_cell(&callback.state)),
         look.field("queue", text_cell(&callback.queue))
             .of(TargetKind::Queue, &callback.queue),
-        look.field(
-            "requested at",
-            text_cell(&look.model.local_time(&callback.taken_at)),
-        ),
+        look.field("requested at", look.time_cell(&callback.taken_at)),
         look.field("attempts", number_cell(callback.attempts)),
-        look.field("next attempt", optional_text_cell(next.as_deref())),
+        look.field(
+            "next attempt",
+            look.optional_time_cell(callback.next_at.as_deref()),
+        ),
         look.field("agent", optional_text_cell(callback.agent.as_deref())),
     ]
 }
@@ -182,7 +172,7 @@ pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
             text_cell(&super::calls::name(model, &call.id).unwrap_or_default()),
             text_cell(look.translate("call")),
             text_cell(&call.from),
-            text_cell(&look.display_state(&call.state)),
+            look.state_cell(&call.state),
         ];
         row(TargetKind::Call, &call.id, cells).with_alias(Some(&call.to))
     });

@@ -2,7 +2,6 @@
 
 use strowger_api::{Cdr, CdrPage};
 
-use super::cases::agent_display_name;
 use super::{ViewContext, outsider};
 use crate::console::grid::{
     Cell, Column, Grid, Row, Tone, duration_cell, left, optional_text_cell, right, row, text_cell,
@@ -37,15 +36,11 @@ pub fn grid(look: &ViewContext<'_>, search: &str) -> Grid {
     let rows = page.into_iter().flat_map(|page| &page.records).map(|call| {
         let name = |is_customer: bool| call.name.as_deref().filter(|_| is_customer);
         let is_outbound = call.direction == "out";
-        let agent = call
-            .agent
-            .as_deref()
-            .map(|id| agent_display_name(look.model, id));
         let cells = vec![
             started(look, &call.started_at),
             text_cell(&outsider(name(!is_outbound), &call.from)),
             text_cell(&outsider(name(is_outbound), &call.to)),
-            optional_text_cell(agent.as_deref()),
+            look.agent_cell(call.agent.as_deref()),
             result(look, call),
             duration_cell(Some(call.talk_ms)),
             optional_text_cell(call.recordings.first().map(|_| "●")),
@@ -98,5 +93,5 @@ fn result(look: &ViewContext<'_>, call: &Cdr) -> Cell {
         "failed" | "node_lost" => Tone::Bad,
         _ => Tone::Plain,
     };
-    text_cell(&look.display_state(&call.disposition)).tone(tone)
+    look.state_cell(&call.disposition).tone(tone)
 }

@@ -29,7 +29,7 @@ pub(super) fn section(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
             fit(&sanitise(&list.name), 18),
             fit(&look.scoped_state_label("list", &list.state), 8),
         );
-        let left = look.format("{n} left", &[("n", list.left.to_string().as_str())]);
+        let left = look.format("{n} left", &[("n", list.left)]);
         let text = format!(
             "{name} {state} {}  {left}",
             progress(list.attempted, list.leads)

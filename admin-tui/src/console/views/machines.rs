@@ -47,10 +47,7 @@ pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         look.field("contact", text_cell(&phone.contact)),
         look.field("transport", text_cell(&phone.transport)),
         look.field("node", optional_text_cell(phone.node.as_deref())),
-        look.field(
-            "expires",
-            text_cell(&look.model.local_time(&phone.expires_at)),
-        ),
+        look.field("expires", look.time_cell(&phone.expires_at)),
     ]
 }
 
@@ -66,12 +63,10 @@ pub fn hours(look: &ViewContext<'_>) -> Grid {
             ("open", None) => Tone::Good,
             _ => Tone::Plain,
         };
-        let next = hours.next_change_at.as_deref();
-        let next = next.map(|time| look.model.local_time(time));
         let cells = vec![
             text_cell(&hours.name),
             text_cell(look.translate(state(hours))).tone(tone),
-            optional_text_cell(next.as_deref()),
+            look.optional_time_cell(hours.next_change_at.as_deref()),
             text_cell(&hours.numbers.join(" ")),
         ];
         row(TargetKind::Hours, &hours.name, cells)
@@ -92,10 +87,7 @@ pub fn hours_detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(hours) = look.model.hours.iter().find(|hours| hours.name == name) else {
         return Vec::new();
     };
-    let moment = |time: &Option<Timestamp>| {
-        let time = time.as_deref().map(|time| look.model.local_time(time));
-        optional_text_cell(time.as_deref())
-    };
+    let moment = |time: &Option<Timestamp>| look.optional_time_cell(time.as_deref());
     vec![
         heading(name),
         look.field("state", text_cell(look.translate(state(hours)))),

@@ -1,11 +1,10 @@
 //! Mailboxes of queues and extensions, and the messages in them.
 
 use super::{Line, ViewContext, heading, plain, styled};
-use crate::console::grid::{
-    Column, Grid, Tone, left, number_cell, optional_text_cell, right, row, text_cell,
-};
+use crate::console::grid::{Column, Grid, Tone, left, number_cell, right, row, text_cell};
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
+use crate::console::words::english;
 use crate::text;
 
 pub static COLUMNS: [Column; 4] = [
@@ -20,11 +19,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut mailboxes: Vec<_> = look.model.mailboxes.iter().collect();
     mailboxes.sort_by_key(|one| one.new == 0);
     let rows = mailboxes.into_iter().map(|mailbox| {
-        let tone = if mailbox.new > 0 {
-            Tone::Warn
-        } else {
-            Tone::Plain
-        };
+        let tone = Tone::Warn.when(mailbox.new > 0);
         let cells = vec![
             text_cell(&mailbox.name),
             text_cell(look.translate(&mailbox.of)),
@@ -100,23 +95,20 @@ pub fn voicemail_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(message) = look.model.messages.iter().find(|one| one.id == id) else {
         return Vec::new();
     };
-    let heard = message.heard_at.as_deref();
-    let heard = heard.map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(&message.from),
         look.field("dialled", text_cell(&message.to)),
-        look.field(
-            "received",
-            text_cell(&look.model.local_time(&message.left_at)),
-        ),
+        look.field("received", look.time_cell(&message.left_at)),
         look.field("length", text_cell(&text::duration(message.length_ms))),
-        look.field("played", optional_text_cell(heard.as_deref())),
+        look.field(
+            "played",
+            look.optional_time_cell(message.heard_at.as_deref()),
+        ),
     ];
-    if let Some(customer) = &message.customer {
-        lines.push(
-            look.field("customer", text_cell(customer))
-                .of(TargetKind::Customer, customer),
-        );
-    }
+    lines.extend(look.link(
+        english("customer"),
+        TargetKind::Customer,
+        message.customer.as_deref(),
+    ));
     lines
 }

@@ -27,12 +27,13 @@ mod targets;
 mod trunks;
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::time::Instant;
 
-pub use self::alarms::{problem_count, unacknowledged};
+pub use self::alarms::{has_call_alarms, problem_count, unacknowledged};
 pub use self::cases::owner_label;
 pub use self::nodes::gauges;
-use super::grid::{Cell, Grid, Row, Tone, text_cell as cell};
+use super::grid::{Cell, Grid, Row, Tone, optional_text_cell, text_cell as cell};
 use super::model::{Model, Topic};
 use super::target::{HasTarget, Target, TargetKind};
 use super::view::{Pane, View};
@@ -52,13 +53,35 @@ impl ViewContext<'_> {
         self.words.translate(english)
     }
 
-    pub fn format(&self, english: &str, values: &[(&str, &str)]) -> String {
+    pub fn format(&self, english: &str, values: &[(&str, impl Display)]) -> String {
         self.words.format(english, values)
     }
 
     /// A value with a translated label.
     fn field(&self, label: &str, value: Cell) -> Line {
         field(self.translate(label), value)
+    }
+
+    /// A field that shows an id and opens its target; none without an id.
+    fn link(&self, label: &str, kind: TargetKind, id: Option<&str>) -> Option<Line> {
+        id.map(|id| self.field(label, cell(id)).of(kind, id))
+    }
+
+    fn time_cell(&self, time: &str) -> Cell {
+        cell(&self.model.local_time(time))
+    }
+
+    fn optional_time_cell(&self, time: Option<&str>) -> Cell {
+        optional_text_cell(time.map(|time| self.model.local_time(time)).as_deref())
+    }
+
+    fn agent_cell(&self, id: Option<&str>) -> Cell {
+        let name = id.map(|id| cases::agent_display_name(self.model, id));
+        optional_text_cell(name.as_deref())
+    }
+
+    pub fn state_cell(&self, state: &str) -> Cell {
+        cell(&self.display_state(state))
     }
 
     /// Milliseconds since a time.
@@ -78,8 +101,7 @@ impl ViewContext<'_> {
             minutes @ 60..2_880 => (english("{n} h"), minutes / 60),
             minutes => (english("{n} d"), minutes / 1_440),
         };
-        let count = count.to_string();
-        self.words.format(text, &[("n", count.as_str())])
+        self.format(text, &[("n", count)])
     }
 
     /// The word for the state of a case, a campaign or a task. Other languages have it as `case open`, for example,
@@ -176,7 +198,7 @@ impl Line {
         }
     }
 
-    fn of(self, kind: TargetKind, id: &str) -> Self {
+    pub fn of(self, kind: TargetKind, id: &str) -> Self {
         Self {
             target: Some(Target::new(kind, id)),
             ..self
@@ -196,7 +218,7 @@ fn plain(text: &str) -> Line {
     styled(cell(text))
 }
 
-fn styled(text: Cell) -> Line {
+pub fn styled(text: Cell) -> Line {
     Line::new(LineStyle::Text(text))
 }
 
@@ -434,8 +456,9 @@ pub fn preview(
     for (head, value) in grid.heads.iter().zip(&row.cells) {
         lines.extend(wrapped_field(head, value, width));
     }
-    let mut all = look.model.board.queues.iter();
-    if let Some(queue) = all.find(|queue| view == View::Queues && queue.name == row.target.id) {
+    if view == View::Queues
+        && let Some(queue) = look.model.queue(&row.target.id)
+    {
         lines.extend(queues::figures(look, queue));
     }
     lines
@@ -448,8 +471,10 @@ pub fn agent_label(name: Option<&str>, id: &str) -> String {
     }
 }
 
-fn name_of<'m>(model: &'m Model, agent: Option<&String>) -> Option<&'m str> {
-    model.agent(agent?)?.name.as_deref()
+/// [`short_label`] of an agent known only by id.
+fn short_name(model: &Model, id: &str) -> String {
+    let name = model.agent(id).and_then(|agent| agent.name.as_deref());
+    short_label(model, id, name)
 }
 
 /// An agent by name; also by extension if another one has the same name.
@@ -483,16 +508,9 @@ fn short_labels(model: &Model) -> HashMap<&str, String> {
     labels.collect()
 }
 
-/// True if a problem is about calls, so that they are shown.
-pub fn has_call_alarms(model: &Model) -> bool {
-    alarms::has_calls(model)
-}
-
 /// A person outside by name, or else by number.
 fn outsider(name: Option<&str>, number: &str) -> String {
-    name.filter(|name| !name.is_empty())
-        .unwrap_or(number)
-        .to_owned()
+    name.and_then(text::non_empty).unwrap_or(number).to_owned()
 }
 
 /// The same with a star if the customer has a tier.
@@ -565,10 +583,6 @@ pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> Strin
         }
         _ => target_name(model, target),
     }
-}
-
-fn maybe_text(text: &str) -> Option<&str> {
-    Some(text).filter(|text| !text.is_empty())
 }
 
 pub fn agent_tone(state: &str) -> Tone {

@@ -37,8 +37,8 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.nodes.iter().map(|node| {
         let mut cells = vec![
             text_cell(&node.id),
-            text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
-            text_cell(&look.display_state(&node.role)),
+            look.state_cell(&node.state).tone(tone(&node.state)),
+            look.state_cell(&node.role),
             optional_number_cell(node.term),
             optional_number_cell(node.applied),
             lag(node.lag),
@@ -91,17 +91,9 @@ pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
         .host_cpu_permille
         .zip(usage.load_milli)
         .map(|(share, load)| {
-            let (cpu, load) = (
-                super::percent(share),
-                format!("{:.1}", load as f64 / 1_000.0),
-            );
-            (
-                share,
-                look.format(
-                    "{cpu} load {load}",
-                    &[("cpu", cpu.as_str()), ("load", load.as_str())],
-                ),
-            )
+            let load = format!("{:.1}", load as f64 / 1_000.0);
+            let values = [("cpu", super::percent(share)), ("load", load)];
+            (share, look.format("{cpu} load {load}", &values))
         });
     let loss = usage.rtp_loss_permille.map(|loss| {
         (
@@ -164,7 +156,7 @@ fn tone(state: &str) -> Tone {
 
 fn lag(entries: Option<u64>) -> Cell {
     let far = entries.is_some_and(|entries| entries > limits::LAG_MAX);
-    optional_number_cell(entries).tone(if far { Tone::Warn } else { Tone::Plain })
+    optional_number_cell(entries).tone(Tone::Warn.when(far))
 }
 
 /// A node with the service addresses it holds.
@@ -176,9 +168,9 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         heading(id),
         look.field(
             "state",
-            text_cell(&look.display_state(&node.state)).tone(tone(&node.state)),
+            look.state_cell(&node.state).tone(tone(&node.state)),
         ),
-        look.field("role", text_cell(&look.display_state(&node.role))),
+        look.field("role", look.state_cell(&node.role)),
         look.field("address", text_cell(&node.address)),
         look.field("term", optional_number_cell(node.term)),
         look.field("applied", optional_number_cell(node.applied)),
@@ -201,15 +193,11 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let cluster = look.model.cluster.iter();
     let held = cluster.flat_map(|cluster| &cluster.service_addresses);
     for address in held.filter(|address| address.node.as_deref() == Some(id)) {
-        let (epoch, calls) = (address.epoch.to_string(), address.calls.to_string());
         let values = [
-            ("address", address.address.as_str()),
-            ("epoch", epoch.as_str()),
-            ("calls", calls.as_str()),
-            (
-                "zone",
-                address.preferred_zone.as_deref().unwrap_or_default(),
-            ),
+            ("address", address.address.to_string()),
+            ("epoch", address.epoch.to_string()),
+            ("calls", address.calls.to_string()),
+            ("zone", address.preferred_zone.clone().unwrap_or_default()),
         ];
         let line = match address.preferred_zone {
             Some(_) => look.format(

@@ -5,11 +5,11 @@ use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
 use super::{
     Line, ViewContext, agent_label, agent_tone, heading, outcomes, outsider, percent, plain,
-    short_label, styled,
+    short_name, styled,
 };
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_text_cell, right,
-    row, text_cell,
+    Cell, Column, Grid, Row, Tone, duration_cell, left, number_cell, optional_number_cell,
+    percent_cell, right, row, text_cell,
 };
 use crate::console::target::{Target, TargetKind};
 use crate::text;
@@ -50,34 +50,33 @@ pub static CALLERS: [Column; 4] = [
 
 /// Queues on the first screen, the one in most danger first.
 pub fn board(look: &ViewContext<'_>) -> Grid {
-    let rows = look.model.board.queues.iter().map(|queue| {
-        let mut cells = present(look, queue);
-        let today = queue.today.as_ref().and_then(|one| one.sl_permille);
-        cells.push(percent_cell(today));
-        cells.extend(recent(queue));
-        row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent(queue))
-    });
+    let queues = look.model.board.queues.iter();
+    let rows = queues.map(|queue| queue_row(look, queue));
     Grid::new(&BOARD, rows.collect(), look.words)
 }
 
 /// The list: the same with ASA and AHT.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
-        let mut cells = present(look, queue);
-        cells.push(percent_cell(
-            queue.today.as_ref().and_then(|one| one.sl_permille),
-        ));
-        cells.extend(recent(queue));
-        let today = queue.today.as_ref();
-        cells.push(duration_cell(today.and_then(|one| one.asa_ms)));
-        cells.push(duration_cell(today.and_then(|one| one.aht_ms)));
-        row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent(queue))
+        let (mut row, today) = (queue_row(look, queue), queue.today.as_ref());
+        row.cells
+            .push(duration_cell(today.and_then(|one| one.asa_ms)));
+        row.cells
+            .push(duration_cell(today.and_then(|one| one.aht_ms)));
+        row
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-fn is_urgent(queue: &BoardQueue) -> bool {
-    !queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0)
+fn queue_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Row {
+    let mut cells = present(look, queue);
+    cells.push(percent_cell(
+        queue.today.as_ref().and_then(|one| one.sl_permille),
+    ));
+    cells.extend(recent(queue));
+    let is_urgent =
+        !queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0);
+    row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent)
 }
 
 /// Marks a value that has reached its live threshold, also without colour.
@@ -94,11 +93,7 @@ fn flagged(cell: Cell, queue: &BoardQueue, threshold: &str) -> Cell {
 
 fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
     let since = queue.oldest_since_at();
-    let busy = if queue.all_waiting() > 0 {
-        Tone::Warn
-    } else {
-        Tone::Plain
-    };
+    let busy = Tone::Warn.when(queue.all_waiting() > 0);
     let free = match (queue.free, queue.waiting) {
         (0, 0) => Tone::Plain,
         (0, _) => Tone::Bad,
@@ -128,39 +123,20 @@ fn recent(queue: &BoardQueue) -> [Cell; 2] {
     let is_below = level
         .zip(queue.sl_goal_permille)
         .is_some_and(|(level, goal)| level < goal);
-    let shown = percent_cell(level);
-    let shown = if is_below {
-        Cell {
-            text: format!("{} ▼", shown.text),
-            tone: Tone::Warn,
-            ..shown
-        }
-    } else {
-        shown
-    };
+    let mut shown = percent_cell(level);
+    if is_below {
+        (shown.text, shown.tone) = (format!("{} ▼", shown.text), Tone::Warn);
+    }
     let gone = queue.today.as_ref().map(|one| one.abandoned);
     [
         flagged(shown, queue, "service_level"),
-        flagged(
-            gone.map_or_else(|| optional_text_cell(None), number_cell),
-            queue,
-            "abandons",
-        ),
+        flagged(optional_number_cell(gone), queue, "abandons"),
     ]
 }
 
-pub(super) fn percent_cell(permille: Option<u64>) -> Cell {
-    permille.map_or_else(
-        || optional_text_cell(None),
-        |level| text_cell(&percent(level)).with_sort_key(level),
-    )
-}
-
 /// A service level with the name of its formula.
-fn level(queue: &BoardQueue, service: Option<&BoardService>) -> String {
-    let share = service
-        .and_then(|one| one.sl_permille)
-        .map(text::format_percent);
+fn level(queue: &BoardQueue, service: &BoardService) -> String {
+    let share = service.sl_permille.map(text::format_percent);
     let share = share.unwrap_or_else(|| "-".to_owned());
     format!("{} {share}", queue.sl_formula)
 }
@@ -170,9 +146,7 @@ pub fn callers(look: &ViewContext<'_>) -> Grid {
     let board = &look.model.board;
     let callers = board.callers.iter().zip(1..);
     let rows = callers.map(|(caller, place)| caller_row(look, caller, place));
-    let queue = board.queues.iter();
-    let mut queue = queue.filter(|queue| Some(&queue.name) == board.queue.as_ref());
-    let queue = queue.next();
+    let queue = look.model.shown_queue();
     let chats = queue.and_then(|queue| chat_row(look, queue));
     let total = queue.map_or(0, |queue| queue.waiting) + u64::from(chats.is_some());
     Grid::new(&CALLERS, rows.chain(chats).collect(), look.words).with_total(total)
@@ -183,7 +157,7 @@ fn chat_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Option<Row> {
     let since = queue.chats_since_at.as_deref()?;
     let cells = vec![
         text_cell(""),
-        text_cell(&look.format("chats: {n}", &[("n", queue.chats.to_string().as_str())])),
+        text_cell(&look.format("chats: {n}", &[("n", queue.chats)])),
         duration_cell(look.since(since)),
         text_cell(look.translate("Enter shows the chats")),
     ];
@@ -208,9 +182,7 @@ fn caller_row(look: &ViewContext<'_>, caller: &BoardCaller, place: u64) -> Row {
 
 /// Why a caller still waits, and what else a supervisor should know of the caller.
 fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
-    let agent = caller.agent.as_deref().unwrap_or_default();
-    let known = look.model.agent(agent).and_then(|one| one.name.as_deref());
-    let agent = short_label(look.model, agent, known);
+    let agent = short_name(look.model, caller.agent.as_deref().unwrap_or_default());
     let state = look.display_state(caller.agent_state.as_deref().unwrap_or_default());
     let values = [("agent", agent.as_str()), ("state", state.as_str())];
     let why = match caller.why.as_str() {
@@ -226,9 +198,7 @@ fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     let tier = caller.tier.as_ref().map(|tier| format!("{tier}; "));
     let mut text = format!("{}{why}", tier.unwrap_or_default());
     if caller.gave_up > 0 {
-        let times = caller.gave_up.to_string();
-        let before = look.format("; abandoned {times}× before", &[("times", times.as_str())]);
-        text.push_str(&before);
+        text += &look.format("; abandoned {times}× before", &[("times", caller.gave_up)]);
     }
     text
 }
@@ -236,7 +206,7 @@ fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
 /// A queue with its callers, agents and figures.
 pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (board, name) = (&look.model.board, target.id.as_str());
-    let Some(queue) = board.queues.iter().find(|queue| queue.name == name) else {
+    let Some(queue) = look.model.queue(name) else {
         return Vec::new();
     };
     let mut lines = vec![heading(name)];
@@ -253,9 +223,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     }
     let unsent = self::callers(look).unsent;
     if is_shown && unsent > 0 {
-        let unsent = unsent.to_string();
-        let more = look.format("{n} more waiting", &[("n", unsent.as_str())]);
-        lines.push(plain(&more));
+        lines.push(plain(&look.format("{n} more waiting", &[("n", unsent)])));
     }
     if queue.chats > 0 {
         let chats = look.field("chats waiting", number_cell(queue.chats));
@@ -300,15 +268,11 @@ pub(super) fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
         ),
     ];
     if let Some(missing) = queue.missing_agents {
-        let missing = missing.to_string();
-        let text = look.format(
-            "{n} more needed to meet the goal",
-            &[("n", missing.as_str())],
-        );
+        let text = look.format("{n} more needed to meet the goal", &[("n", missing)]);
         lines.push(look.field("agents", text_cell(&text).tone(Tone::Warn)));
     }
     if let Some(needed) = queue.needed_next_hour {
-        let text = look.format("{n} agents needed", &[("n", needed.to_string().as_str())]);
+        let text = look.format("{n} agents needed", &[("n", needed)]);
         lines.push(look.field("next hour", text_cell(&text)));
     }
     for (name, service) in [
@@ -318,7 +282,7 @@ pub(super) fn figures(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Line> {
         let Some(service) = service else { continue };
         lines.push(heading(name));
         lines.extend([
-            look.field("service level", text_cell(&level(queue, Some(service)))),
+            look.field("service level", text_cell(&level(queue, service))),
             look.field("calls offered", number_cell(service.offered)),
             look.field("calls answered", number_cell(service.answered)),
             look.field("calls abandoned", number_cell(service.abandoned)),

@@ -93,7 +93,7 @@ fn column_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
 fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
     let shown = render::cell(name, value);
     match value {
-        Value::String(time) if labels::is_time(name) => text_cell(&look.model.local_time(time)),
+        Value::String(time) if labels::is_time(name) => look.time_cell(time),
         Value::String(_) if matches!(name, "state" | "status") => {
             text_cell(&labels::state(&shown, look.words))
         }

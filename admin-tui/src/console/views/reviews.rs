@@ -38,11 +38,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 }
 
 fn state(look: &ViewContext<'_>, review: &ReviewSummary) -> Cell {
-    let tone = if review.state == "disputed" {
-        Tone::Warn
-    } else {
-        Tone::Plain
-    };
+    let tone = Tone::Warn.when(review.state == "disputed");
     text_cell(&look.scoped_state_label("review", &review.state)).tone(tone)
 }
 

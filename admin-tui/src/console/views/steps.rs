@@ -3,10 +3,10 @@
 
 use strowger_api::{CustomerSegment, CustomerValue, MissingCount, SalesFunnel};
 
-use super::{Line, ViewContext, heading, maybe_text, percent, plain, wrapped};
+use super::{Line, ViewContext, heading, plain, wrapped};
 use crate::console::grid::{
-    Cell, Column, Grid, Row, Tone, left, number_cell, optional_text_cell, right, row,
-    text_cell as cell,
+    Cell, Column, Grid, Row, Tone, left, number_cell, optional_number_cell, optional_text_cell,
+    percent_cell, right, row, text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::paths;
@@ -60,25 +60,18 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
 /// So many customers of all, the others, and how offers were answered.
 fn cells(title: &str, (count, all): (u64, u64), answers: Option<(u64, u64)>) -> Vec<Cell> {
     let share = count.saturating_mul(1_000).checked_div(all);
-    let answer = |count: Option<u64>| count.map_or_else(|| optional_text_cell(None), number_cell);
     vec![
         cell(title),
         number_cell(count),
-        share.map_or_else(
-            || optional_text_cell(None),
-            |share| cell(&percent(share)).with_sort_key(share),
-        ),
+        percent_cell(share),
         number_cell(all.saturating_sub(count)),
-        answer(answers.map(|(taken, _)| taken)),
-        answer(answers.map(|(_, declined)| declined)),
+        optional_number_cell(answers.map(|(taken, _)| taken)),
+        optional_number_cell(answers.map(|(_, declined)| declined)),
     ]
 }
 
 fn title(segment: &CustomerSegment) -> &str {
-    match segment.title.as_str() {
-        "" => &segment.name,
-        title => title,
-    }
+    text::non_empty(&segment.title).unwrap_or(&segment.name)
 }
 
 /// A segment by its title.
@@ -133,7 +126,7 @@ pub fn step(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
 
 /// How many customers a key field is about.
 fn of_field(one: &MissingCount) -> Line {
-    let title = maybe_text(&one.title).unwrap_or(&one.name);
+    let title = text::non_empty(&one.title).unwrap_or(&one.name);
     counted(title, one.customers)
 }
 
@@ -160,7 +153,9 @@ fn answers(look: &ViewContext<'_>, taken: u64, declined: u64) -> [Line; 2] {
 }
 
 fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
-    let mut lines = vec![heading(maybe_text(&value.title).unwrap_or(&value.name))];
+    let mut lines = vec![heading(
+        text::non_empty(&value.title).unwrap_or(&value.name),
+    )];
     lines.extend(wrapped(&value.formula));
     if !value.example.is_empty() {
         let values = [("example", value.example.as_str())];
@@ -173,16 +168,12 @@ fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
 fn sorting(look: &ViewContext<'_>) -> Option<Line> {
     let segments = &look.model.steps.segments;
     let sorting = segments.sorting.as_ref()?;
-    let (looked, all) = (sorting.looked.to_string(), segments.customers.to_string());
-    let values = [("n", looked.as_str()), ("all", all.as_str())];
+    let values = [("n", sorting.looked), ("all", segments.customers)];
     let told = match &sorting.ended_at {
         Some(at) => look.model.local_time(at),
         None => look.format("{n} of {all} so far", &values),
     };
-    let tone = match sorting.ended_at {
-        Some(_) => Tone::Plain,
-        None => Tone::Warn,
-    };
+    let tone = Tone::Warn.when(sorting.ended_at.is_none());
     Some(look.field("segmented", cell(&told).tone(tone)))
 }
 

@@ -3,12 +3,14 @@
 use strowger_api::Alarm;
 
 use super::cases::{agent_display_name, indented};
-use super::{Line, ViewContext, field, heading, outsider, plain, wrapped};
+use super::{Line, ViewContext, heading, outsider, plain, wrapped};
 use crate::console::grid::{
-    Column, Grid, duration_cell, left, optional_text_cell, right, row, text_cell as cell,
+    Column, Grid, duration_cell, left, optional_text_cell, ranked_cell, right, row,
+    text_cell as cell,
 };
 use crate::console::model::Model;
 use crate::console::target::TargetKind;
+use crate::console::words::english;
 use crate::limits;
 
 /// The code of the alarm that a report is missing.
@@ -38,17 +40,11 @@ pub static RECORDINGS: [Column; 7] = [
 /// Calls that are still to be written to a company's own system, the oldest first.
 pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unwritten.iter().map(|call| {
-        let agent = call.agent.as_deref();
-        let agent = agent.map(|id| agent_display_name(look.model, id));
-        let waits = look.since(&call.since_at);
         let cells = vec![
             cell(&call.crm),
             cell(&outsider(call.name.as_deref(), &call.number)),
-            waits.map_or_else(
-                || optional_text_cell(None),
-                |ms| cell(&look.format_duration(ms)).with_sort_key(ms),
-            ),
-            optional_text_cell(agent.as_deref()),
+            ranked_cell(look.since(&call.since_at), |ms| look.format_duration(ms)),
+            look.agent_cell(call.agent.as_deref()),
             optional_text_cell(
                 alarm(look, CALLS_UNWRITTEN, &call.crm).map(|one| one.what.as_str()),
             ),
@@ -97,7 +93,6 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(talk) = look.model.talk.as_deref().filter(|talk| talk.call == id) else {
         return Vec::new();
     };
-    let moment = |time: &str| cell(&look.model.local_time(time));
     let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
     // The list of these calls has no room for the whole reason.
     let owed = look.model.unwritten.iter().find(|one| one.call == id);
@@ -106,35 +101,24 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines.extend([
         look.field("from", cell(&talk.from)),
         look.field("to", cell(&talk.to)),
-        look.field("started", moment(&talk.started_at)),
+        look.field("started", look.time_cell(&talk.started_at)),
         look.field("wait", duration_cell(talk.wait_ms)),
         look.field("talk time", duration_cell(Some(talk.talk_ms))),
-        look.field("result", cell(&look.display_state(&talk.disposition))),
+        look.field("result", look.state_cell(&talk.disposition)),
     ]);
-    for (name, kind, thing) in [
-        (
-            look.translate("customer"),
-            TargetKind::Customer,
-            talk.customer.as_deref(),
-        ),
-        (
-            look.translate("queue"),
-            TargetKind::Queue,
-            talk.queue.as_deref(),
-        ),
-        (
-            look.translate("agent"),
-            TargetKind::Agent,
-            talk.agent.as_deref(),
-        ),
-    ] {
-        let Some(thing) = thing else { continue };
-        let shown = match kind {
-            TargetKind::Agent => agent_display_name(look.model, thing),
-            TargetKind::Customer => outsider(talk.name.as_deref(), thing),
-            _ => thing.to_string(),
-        };
-        lines.push(field(name, cell(&shown)).of(kind, thing));
+    if let Some(customer) = &talk.customer {
+        let who = cell(&outsider(talk.name.as_deref(), customer));
+        lines.push(
+            look.field("customer", who)
+                .of(TargetKind::Customer, customer),
+        );
+    }
+    lines.extend(look.link(english("queue"), TargetKind::Queue, talk.queue.as_deref()));
+    if let Some(agent) = &talk.agent {
+        lines.push(
+            look.field("agent", look.agent_cell(Some(agent)))
+                .of(TargetKind::Agent, agent),
+        );
     }
     let summary = &talk.summary;
     let outcome = summary.outcome.as_deref();
@@ -143,7 +127,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
         .as_ref()
         .and_then(|offer| offer.result.as_deref());
     lines.extend(outcome.map(|outcome| look.field("outcome", cell(outcome))));
-    lines.extend(offer.map(|result| look.field("offer", cell(&look.display_state(result)))));
+    lines.extend(offer.map(|result| look.field("offer", look.state_cell(result))));
     if let Some(script) = &summary.script {
         lines.push(heading(look.translate("Script")));
         lines.extend(indented(script));

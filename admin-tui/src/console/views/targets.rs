@@ -68,7 +68,7 @@ fn canary_row(look: &ViewContext<'_>, canary: &Canary, result: &CanaryResult) ->
     let cells = vec![
         text_cell(&format!(
             "└ {}",
-            look.format("canary {name}", &[("name", canary.name.as_str())])
+            look.format("canary {name}", &[("name", &canary.name)])
         )),
         state(
             look,

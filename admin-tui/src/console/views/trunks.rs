@@ -41,17 +41,13 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(trunk) = look.model.trunks.iter().find(|trunk| trunk.name == name) else {
         return Vec::new();
     };
-    let peak_at = trunk
-        .peak_at
-        .as_deref()
-        .map(|time| look.model.local_time(time));
     let mut lines = vec![
         heading(name),
         look.field("state", state(look, trunk)),
         look.field("calls", calls(trunk)),
         look.field("channels", number_cell(trunk.channels)),
         look.field("peak", number_cell(trunk.peak)),
-        look.field("peak at", optional_text_cell(peak_at.as_deref())),
+        look.field("peak at", look.optional_time_cell(trunk.peak_at.as_deref())),
         look.field("total calls", number_cell(trunk.seized)),
         look.field("rejected", number_cell(trunk.refused)),
         look.field("no final reply", number_cell(trunk.doubtful)),
@@ -75,18 +71,19 @@ fn state(look: &ViewContext<'_>, trunk: &Trunk) -> Cell {
     if trunk.off {
         return text_cell(look.translate("disabled")).tone(Tone::Warn);
     }
-    text_cell(&look.display_state(&trunk.state)).tone(match trunk.state.as_str() {
-        "up" => Tone::Good,
-        "registering" => Tone::Warn,
-        "down" => Tone::Bad,
-        _ => Tone::Plain,
-    })
+    look.state_cell(&trunk.state)
+        .tone(match trunk.state.as_str() {
+            "up" => Tone::Good,
+            "registering" => Tone::Warn,
+            "down" => Tone::Bad,
+            _ => Tone::Plain,
+        })
 }
 
 /// The calls over a trunk now. One without a free channel takes no more.
 fn calls(trunk: &Trunk) -> Cell {
     let is_full = trunk.in_use >= trunk.channels;
-    number_cell(trunk.in_use).tone(if is_full { Tone::Warn } else { Tone::Plain })
+    number_cell(trunk.in_use).tone(Tone::Warn.when(is_full))
 }
 
 #[cfg(test)]
