@@ -198,10 +198,7 @@ impl Access {
     /// # Errors
     /// When a CA certificate cannot be parsed.
     pub fn tls(&self) -> Result<Arc<rustls::ClientConfig>, Failure> {
-        crate::tls::config(&self.roots).map_err(|error| Failure::Secret {
-            path: PathBuf::from("the CA file"),
-            why: error.to_string(),
-        })
+        crate::tls::config(&self.roots).map_err(|error| Failure::secret("the CA file", error))
     }
 }
 
@@ -210,10 +207,7 @@ impl Access {
 /// # Errors
 /// The file cannot be read, or holds no token.
 pub fn read_token(path: &Path) -> Result<Token, Failure> {
-    Token::parse(&read_small(path)?).map_err(|why| Failure::Secret {
-        path: path.to_owned(),
-        why,
-    })
+    Token::parse(&read_small(path)?).map_err(|why| Failure::secret(path, why))
 }
 
 /// Reads the file of the CA certificates.
@@ -223,15 +217,11 @@ pub fn read_token(path: &Path) -> Result<Token, Failure> {
 pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'static>>, Failure> {
     use rustls_pki_types::pem::PemObject;
     let text = read_small(path)?;
-    let refuse = |why: String| Failure::Secret {
-        path: path.to_owned(),
-        why,
-    };
     let roots = rustls_pki_types::CertificateDer::pem_slice_iter(text.as_bytes())
         .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| refuse(error.to_string()))?;
+        .map_err(|error| Failure::secret(path, error))?;
     if roots.is_empty() {
-        return Err(refuse("no PEM certificate found".to_owned()));
+        return Err(Failure::secret(path, "no PEM certificate found"));
     }
     Ok(roots)
 }
@@ -242,19 +232,15 @@ pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'s
 /// The file cannot be read, or is too large.
 pub fn read_small(path: &Path) -> Result<String, Failure> {
     use std::io::Read;
-    let refuse = |why: String| Failure::Secret {
-        path: path.to_owned(),
-        why,
-    };
-    let file = std::fs::File::open(path).map_err(|error| refuse(error.to_string()))?;
+    let file = std::fs::File::open(path).map_err(|error| Failure::secret(path, error))?;
     let mut text = String::new();
     let read = file
         .take(limits::SECRET_BYTES_MAX + 1)
         .read_to_string(&mut text);
     match read {
         Ok(n) if n as u64 <= limits::SECRET_BYTES_MAX => Ok(text),
-        Ok(_) => Err(refuse("file is too large".to_owned())),
-        Err(error) => Err(refuse(error.to_string())),
+        Ok(_) => Err(Failure::secret(path, "file is too large")),
+        Err(error) => Err(Failure::secret(path, error)),
     }
 }
 

@@ -20,6 +20,16 @@ pub enum Exit {
     InvalidFile = 5,
 }
 
+impl Exit {
+    pub fn refused_if(has_failures: bool) -> Self {
+        if has_failures {
+            Self::Refused
+        } else {
+            Self::Done
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Error)]
 #[non_exhaustive]
 pub enum Failure {
@@ -124,6 +134,23 @@ impl Failure {
             what: file.display().to_string(),
             why: why.to_string(),
             next: "choose a writable directory".to_owned(),
+        }
+    }
+
+    /// A token or CA file that cannot be used.
+    pub fn secret(path: impl Into<PathBuf>, why: impl ToString) -> Self {
+        Self::Secret {
+            path: path.into(),
+            why: why.to_string(),
+        }
+    }
+
+    /// A refusal that this program reports in the form of the node's own.
+    pub fn refused(code: &str, what: &str, next: &str) -> Self {
+        Self::Answered {
+            exit: Exit::Refused,
+            status: None,
+            problem: problem(code, what, None, next),
         }
     }
 

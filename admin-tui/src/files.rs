@@ -198,10 +198,8 @@ pub fn save_login(
     user: Option<&str>,
     roots: &[CertificateDer<'static>],
 ) -> Result<PathBuf, Failure> {
-    let folder = own_folder().ok_or_else(|| Failure::Secret {
-        path: PathBuf::from("~/.config/strowger"),
-        why: "HOME is not set".to_owned(),
-    })?;
+    let folder =
+        own_folder().ok_or_else(|| Failure::secret("~/.config/strowger", "HOME is not set"))?;
     let certificates: String = roots.iter().map(|root| pem(root)).collect();
     let written = || -> io::Result<()> {
         let mut make = std::fs::DirBuilder::new();
@@ -220,10 +218,7 @@ pub fn save_login(
         // Last, because it makes commands use the others.
         write_own(&folder.join(NODES), &format!("{}\n", urls.join("\n")))
     };
-    written().map_err(|error| Failure::Secret {
-        path: folder.clone(),
-        why: error.to_string(),
-    })?;
+    written().map_err(|error| Failure::secret(&folder, error))?;
     Ok(folder)
 }
 
@@ -253,10 +248,7 @@ pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
     let removed = [TOKEN, USER]
         .iter()
         .try_for_each(|name| remove(&folder.join(name)));
-    removed.map_err(|error| Failure::Secret {
-        path: folder,
-        why: error.to_string(),
-    })
+    removed.map_err(|error| Failure::secret(folder, error))
 }
 
 /// The files in which the nodes learned with a token are remembered. The first one that can be used is used.

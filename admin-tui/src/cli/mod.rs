@@ -47,8 +47,8 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use strowger_api::Action;
 use strowger_api::ops::{self, Request};
-use strowger_api::{Action, Command};
 
 use self::args::{Args, Verb};
 use self::crm::customer::CustomerVerb;
@@ -334,9 +334,9 @@ impl Session {
     fn try_zone(&self) -> Result<TimeZone, Failure> {
         let response = match self.client.call(ops::cluster_show().json()) {
             // Agents may not read the cluster.
-            Err(Failure::Answered {
-                status: Some(403), ..
-            }) => self.client.call(ops::session_show().json()),
+            Err(failure) if failure.status() == Some(403) => {
+                self.client.call(ops::session_show().json())
+            }
             other => other,
         };
         let body = response?;
@@ -383,11 +383,7 @@ impl Session {
 
     /// Sends a command and returns its result.
     fn send(&self, action: Action) -> Result<Value, Failure> {
-        let command = Command {
-            id: command_id(),
-            action,
-        };
-        self.client.send(ops::command().json(), &command)
+        self.client.command(action)
     }
 
     fn outcome(&self, outcome: &Value) -> Result<Exit, Failure> {

@@ -145,10 +145,6 @@ impl Rejects {
             ),
             _ => {}
         }
-        Ok(if self.count == 0 {
-            Exit::Done
-        } else {
-            Exit::Refused
-        })
+        Ok(Exit::refused_if(self.count > 0))
     }
 }

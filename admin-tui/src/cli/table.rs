@@ -67,9 +67,7 @@ impl TableArgs {
     ) -> Result<Options, Failure> {
         let site: Value = match session.client.call(ops::cluster_show().json()) {
             // An agent may import cases, but not read this. On older nodes, the session has no locale.
-            Err(Failure::Answered {
-                status: Some(403), ..
-            }) => session
+            Err(failure) if failure.status() == Some(403) => session
                 .client
                 .call(ops::session_show().json())
                 .unwrap_or_default(),

@@ -3,11 +3,11 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
-use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, Problem, ops};
+use strowger_api::{IDEMPOTENCY_WINDOW_HEADER, ops};
 
 use super::{Client, Missed};
 use crate::endpoint::Endpoint;
-use crate::error::{Exit, Failure};
+use crate::error::Failure;
 use crate::limits;
 
 /// A status and body.
@@ -58,16 +58,8 @@ impl Client {
         if window.is_some() {
             return Ok(());
         }
-        Err(Failure::Answered {
-            exit: Exit::Refused,
-            status: None,
-            problem: Problem {
-                code: "SW0604".to_owned(),
-                what: format!("{options} require feature level 3, which is not active yet"),
-                place: None,
-                next: Some("upgrade all nodes first".to_owned()),
-            },
-        })
+        let what = format!("{options} require feature level 3, which is not active yet");
+        Err(Failure::refused("SW0604", &what, "upgrade all nodes first"))
     }
 
     /// How far back the cluster knows keys, which is zero before feature level 3. `None` if the node is unavailable.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strowger_api::{Action, Problem};
+use strowger_api::Action;
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -83,14 +83,6 @@ async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration
 
 /// The failure has the code with which the exchange refuses a transfer that fails at once.
 fn failed(why: &str) -> Failure {
-    Failure::Answered {
-        exit: Exit::Refused,
-        status: None,
-        problem: Problem {
-            code: "SW0604".to_owned(),
-            what: format!("transfer failed: {why}"),
-            place: None,
-            next: Some("check the call's current parties with `strowger call list`".to_owned()),
-        },
-    }
+    let next = "check the call's current parties with `strowger call list`";
+    Failure::refused("SW0604", &format!("transfer failed: {why}"), next)
 }

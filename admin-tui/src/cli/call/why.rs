@@ -32,9 +32,6 @@ pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
 
 /// Says what became of a call for which the exchange explains no offer.
 fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
-    if call.starts_with("int_") {
-        return Ok("no offer to an agent is recorded".to_owned());
-    }
     if let Some(live) = found(session.client.call(ops::call_show(call).json()))? {
         return Ok(of_live(&live));
     }
@@ -47,10 +44,7 @@ fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
 fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match answer {
         Ok(value) => Ok(Some(value)),
-        Err(Failure::Answered {
-            status: Some(403 | 404),
-            ..
-        }) => Ok(None),
+        Err(failure) if matches!(failure.status(), Some(403 | 404)) => Ok(None),
         Err(failure) => Err(failure),
     }
 }

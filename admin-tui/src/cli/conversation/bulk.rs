@@ -271,11 +271,7 @@ fn send_items(session: &Session, items: &[ConversationBulkItem]) -> Result<Exit,
         }
         output => render::list(output, &shape::CONVERSATION_RESULT, &results),
     })?;
-    Ok(if failed.is_empty() {
-        Exit::Done
-    } else {
-        Exit::Refused
-    })
+    Ok(Exit::refused_if(!failed.is_empty()))
 }
 
 #[cfg(test)]

@@ -218,6 +218,15 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         let case = session.client.send(ops::case_edit(id).json(), wish)?;
         one(session, case)
     };
+    let set_state = |id: &str, state: &str, note| {
+        let state = Some(state.to_owned());
+        let wish = CaseRequest {
+            state,
+            note,
+            ..wish()
+        };
+        change(id, &wish)
+    };
     match verb {
         CaseVerb::List { wanted, order } => list(session, &wanted, &order),
         CaseVerb::Open(asked) => open(session, *asked, wish()),
@@ -230,24 +239,8 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
             let step = Some(title.unwrap_or_default());
             change(&id, &CaseRequest { step, ..wish() })
         }
-        CaseVerb::Close { id, note } => {
-            let state = Some("closed".to_owned());
-            let wish = CaseRequest {
-                state,
-                note,
-                ..wish()
-            };
-            change(&id, &wish)
-        }
-        CaseVerb::Reopen { id, note } => {
-            let state = Some("open".to_owned());
-            let wish = CaseRequest {
-                state,
-                note,
-                ..wish()
-            };
-            change(&id, &wish)
-        }
+        CaseVerb::Close { id, note } => set_state(&id, "closed", note),
+        CaseVerb::Reopen { id, note } => set_state(&id, "open", note),
         CaseVerb::Note { id, text } => {
             let note = Some(text.join(" "));
             change(&id, &CaseRequest { note, ..wish() })
@@ -459,13 +452,9 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
     ];
     let counts = session.client.call(ops::case_count().params(&query))?;
     if session.output == Output::Json {
-        let all = serde_json::to_value(counts).unwrap_or(Value::Null);
-        return session.print(&render::json(&all));
+        return session.print(&render::json(&json!(counts)));
     }
-    let name = |title: &str| match title {
-        "" => "-".to_owned(),
-        title => title.to_owned(),
-    };
+    let name = |title: &str| crate::text::non_empty(title).unwrap_or("-").to_owned();
     if asked.days {
         let rows = counts.rows.iter().flat_map(|row| {
             let days = row.days.iter();
@@ -490,8 +479,7 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
 fn kinds(session: &Session) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     if session.output == Output::Json {
-        let all = serde_json::to_value(kinds).unwrap_or(Value::Null);
-        return session.print(&render::json(&all));
+        return session.print(&render::json(&json!(kinds)));
     }
     let rows = kinds.iter().map(|kind| {
         let steps: Vec<&str> = kind.steps.iter().map(|step| step.title.as_str()).collect();

@@ -316,13 +316,8 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     }
     session.localise(&shape::CUSTOMER, std::slice::from_mut(&mut card));
     // The contacts have a table of their own.
-    let contacts = card
-        .as_object_mut()
-        .and_then(|card| card.remove("interactions"));
-    let worked_out = card
-        .as_object_mut()
-        .and_then(|card| card.remove("standing"));
-    let records = card.as_object_mut().and_then(|card| card.remove("records"));
+    let [contacts, worked_out, records] =
+        ["interactions", "standing", "records"].map(|field| card.as_object_mut()?.remove(field));
     let mut text = render::one(Output::Table, &shape::CUSTOMER, &card);
     if let Some(Ok(worked_out)) = worked_out.map(serde_json::from_value) {
         text.push_str(&format!("\n{}", format_profile(&worked_out)));

@@ -151,8 +151,7 @@ pub fn fetch_kind(session: &Session, name: &str) -> Result<Kind, Failure> {
 fn kinds(session: &Session) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::record_kinds())?;
     if session.output == Output::Json {
-        let all = serde_json::to_value(kinds).unwrap_or(Value::Null);
-        return session.print(&crate::render::json(&all));
+        return session.print(&crate::render::json(&json!(kinds)));
     }
     let rows = kinds.iter().filter(|kind| kind.name != CUSTOMER);
     let rows = rows.map(|kind| {
@@ -263,8 +262,7 @@ pub fn history(
     let is_one = at.is_some();
     let versions = session.client.call(request.params(&[("at", at)]))?;
     if session.output == Output::Json {
-        let all = serde_json::to_value(versions).unwrap_or(Value::Null);
-        return session.print(&crate::render::json(&all));
+        return session.print(&crate::render::json(&json!(versions)));
     }
     let rows = versions.iter().map(|version| {
         let merged = version.merged.iter();
@@ -305,10 +303,7 @@ pub fn history(
 }
 
 fn difference(change: &PastChange) -> String {
-    let word = |text: &Option<String>| match text {
-        Some(text) => text.clone(),
-        None => "-".to_owned(),
-    };
-    let (before, since) = (word(&change.before), word(&change.since));
+    let [before, since] =
+        [&change.before, &change.since].map(|text| text.as_deref().unwrap_or("-"));
     format!("{} {before} → {since}", change.name)
 }

@@ -69,12 +69,10 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
                 std::thread::sleep(POLL_INTERVAL);
                 (fax, json) = session.client.call_with_json(ops::fax_show(&fax.id))?;
             }
-            let printed = session.one(&shape::FAX, &json)?;
-            Ok(if fax.state == "failed" || fax.state == "unknown" {
-                Exit::Refused
-            } else {
-                printed
-            })
+            session.one(&shape::FAX, &json)?;
+            Ok(Exit::refused_if(
+                fax.state == "failed" || fax.state == "unknown",
+            ))
         }
         FaxVerb::List {
             range,

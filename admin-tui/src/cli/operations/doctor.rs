@@ -168,9 +168,7 @@ fn visible<T: DeserializeOwned>(
 ) -> Result<Option<Vec<T>>, Failure> {
     match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
-        Err(Failure::Answered {
-            status: Some(403), ..
-        }) => Ok(None),
+        Err(failure) if failure.status() == Some(403) => Ok(None),
         Err(failure) => Err(failure),
     }
 }

@@ -96,7 +96,7 @@ pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
         .client
         .fork(CHANGE_TIMEOUT)?
         .send(request, &args.filter.into_filter(args.all))?;
-    let exit = session.print(&match changed.skipped {
+    session.print(&match changed.skipped {
         _ if session.output == Output::Json => render::json(&json!(changed)),
         0 => format!("{} {done}\n", changed.count),
         skipped => format!(
@@ -104,11 +104,7 @@ pub fn run(session: &Session, verb: JobVerb) -> Result<Exit, Failure> {
             changed.count
         ),
     })?;
-    Ok(if changed.skipped > 0 {
-        Exit::Refused
-    } else {
-        exit
-    })
+    Ok(Exit::refused_if(changed.skipped > 0))
 }
 
 fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {

@@ -84,11 +84,7 @@ pub fn run(
         Output::Table => session.print(&format!("{dry_run}{stored} numbers\n")),
         Output::Json | Output::Csv => session.one(&shape::DNC_IMPORTED, &json!({"numbers": stored, "rows": rows, "rejected": rejected, "dry_run": args.dry_run})),
     }?;
-    Ok(if rejected == 0 {
-        Exit::Done
-    } else {
-        Exit::Refused
-    })
+    Ok(Exit::refused_if(rejected > 0))
 }
 
 /// Stores the valid ones of these numbers, given with their lines, and returns their count.

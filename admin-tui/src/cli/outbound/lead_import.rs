@@ -112,10 +112,9 @@ pub(super) fn run(
         .client
         .call(ops::list_list().params(&[("campaign", Some(args.campaign.clone()))]))
     {
-        Err(Failure::Answered {
-            status: Some(403 | 404 | 409),
-            ..
-        }) if list.is_none() => false,
+        Err(failure) if list.is_none() && matches!(failure.status(), Some(403 | 404 | 409)) => {
+            false
+        }
         answer => answer.map(|_| true)?,
     };
     let (source, unreadable) = (args.table.source()?, |error| args.table.failure(error));

@@ -37,9 +37,7 @@ pub(super) fn run(
     let headings = session.client.call(ops::list_show(campaign, list))?.columns;
     let questions = match session.client.call(ops::campaign_show(campaign)) {
         // A list outlives its campaign.
-        Err(Failure::Answered {
-            status: Some(404), ..
-        }) => Vec::new(),
+        Err(failure) if failure.status() == Some(404) => Vec::new(),
         found => found?.results.questions,
     };
     let zone = session.zone();

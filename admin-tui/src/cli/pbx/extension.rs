@@ -100,10 +100,8 @@ fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
     let numbers = [&wish.always, &wish.busy, &wish.no_answer, &wish.unreachable];
     let says_something = wish.none || wish.after_s.is_some();
     if !says_something && numbers.iter().all(|number| number.is_none()) {
-        let what = "no forwarding rule specified".to_owned();
         let next = "add --always, --busy, --no-answer or --unreachable with a number, or --none";
-        let next = next.to_owned();
-        return Err(Failure::Usage { what, next });
+        return Err(Failure::usage("no forwarding rule specified", next));
     }
     session.act(Action::ExtensionForward {
         extension: wish.name,

@@ -87,9 +87,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
             render::json(&json!({ "api": urls, "folder": folder.to_string() }))
         }
     };
-    let printed = render::print(&answer);
-    printed.map_err(|error| Failure::terminal(format!("cannot write to stdout: {error}")))?;
-    Ok(Exit::Done)
+    crate::cli::print(&answer)
 }
 
 /// Ends the session in use, and deletes it if `strowger login` saved it.
@@ -186,14 +184,7 @@ fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
          {found}\n\
          Compare it with the first line of ca.pem in any node's data directory."
     );
-    eprint!("Does it match? [yes/no] ");
-    let mut answer = String::new();
-    let stdin = io::stdin().lock();
-    let read = stdin
-        .take(limits::ANSWER_LETTERS_MAX)
-        .read_line(&mut answer);
-    read.map_err(|error| unanswered(&error))?;
-    Ok(matches!(answer.trim(), "yes" | "y"))
+    crate::cli::confirm::prompt_yes_no("Does it match?")
 }
 
 fn unanswered(error: &io::Error) -> Failure {

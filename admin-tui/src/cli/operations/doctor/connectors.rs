@@ -10,10 +10,7 @@ const NAME: &str = "connectors";
 pub(super) fn run(session: &Session, alarms: &[Alarm]) -> Result<Option<Check>, Failure> {
     let mut actors: Vec<Actor> = match session.client.call(ops::actor_list()) {
         // Versions without this route have no connectors either.
-        Err(Failure::Answered {
-            status: Some(403 | 404),
-            ..
-        }) => return Ok(None),
+        Err(failure) if matches!(failure.status(), Some(403 | 404)) => return Ok(None),
         other => other?,
     };
     actors.retain(|actor| actor.kind == "connector");
