@@ -1,6 +1,6 @@
 //! Labels, values and links as HTML reports show them.
 
-use strowger_formats::document::Cell;
+use strowger_formats::document::{Cell, Table};
 use strowger_model::conversation::Medium;
 use strowger_model::ivr::speech::Language;
 use strowger_service::view::call::summary::format_duration;
@@ -58,4 +58,21 @@ pub fn url<'a>(path: &str, query: impl IntoIterator<Item = (&'a str, &'a str)>) 
         escape(value, &mut url);
     }
     url
+}
+
+/// Builds a table from rows of (heading, cell) pairs. A table without rows has no headings; documents omit it.
+pub(crate) fn labelled_table<'h, R>(title: &str, rows: impl IntoIterator<Item = R>) -> Table
+where
+    R: IntoIterator<Item = (&'h str, Cell)>,
+{
+    let mut table = Table::new(title, &[], []);
+    for row in rows {
+        let (heads, cells) = row
+            .into_iter()
+            .map(|(head, cell)| (head.to_owned(), cell))
+            .unzip();
+        table.heads = heads;
+        table.rows.push(cells);
+    }
+    table
 }

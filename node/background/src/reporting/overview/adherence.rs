@@ -1,11 +1,11 @@
 //! The report's schedule adherence table.
 
-use strowger_formats::document::{Cell, Section, Table};
+use strowger_formats::document::{Cell, Section};
 use strowger_model::statistics::tally::permille;
 use strowger_service::acd::planning::Planner;
 
 use super::Report;
-use crate::reporting::format::{duration, percent, translator};
+use crate::reporting::format::{duration, labelled_table, percent, translator};
 
 impl Report<'_> {
     pub(super) fn adherence_section(&self) -> Result<Option<Section>, String> {
@@ -16,13 +16,20 @@ impl Report<'_> {
             .map_err(|refused| refused.0.what)?;
         agents.retain(|one| one.scheduled_ms > 0 && self.has_agent(&one.agent));
         let row = |label: &str, [scheduled, adherent, worked]: [u64; 3]| {
-            vec![
-                Cell::new(label),
-                duration(scheduled),
-                duration(scheduled - adherent),
-                duration(worked - adherent),
-                percent(permille(adherent, scheduled)),
-                percent((worked * 1_000 + scheduled / 2).checked_div(scheduled)),
+            let conformance = (worked * 1_000 + scheduled / 2).checked_div(scheduled);
+            [
+                (t("Agent", "坐席"), Cell::new(label)),
+                (t("Scheduled", "排班时长"), duration(scheduled)),
+                (t("Not worked", "缺岗"), duration(scheduled - adherent)),
+                (
+                    t("Unscheduled work", "班外工作"),
+                    duration(worked - adherent),
+                ),
+                (
+                    t("Adherence", "遵时率"),
+                    percent(permille(adherent, scheduled)),
+                ),
+                (t("Conformance", "工时达成率"), percent(conformance)),
             ]
         };
         let (mut rows, mut total) = (Vec::new(), [0_u64; 3]);
@@ -38,20 +45,12 @@ impl Report<'_> {
         if rows.len() > 1 {
             rows.push(row(t("Total", "合计"), total));
         }
-        let heads = [
-            t("Agent", "坐席"),
-            t("Scheduled", "排班时长"),
-            t("Not worked", "缺岗"),
-            t("Unscheduled work", "班外工作"),
-            t("Adherence", "遵时率"),
-            t("Conformance", "工时达成率"),
-        ];
         let note = t(
             "Adherence is the share of scheduled call time that was worked. Conformance also counts work at other times.",
             "遵时率是排班接听时间内实际工作的比例；工时达成率另计入班外工作。",
         );
         Ok(Section::from_table(
-            Table::new(t("Schedule adherence", "排班遵时"), &heads, rows),
+            labelled_table(t("Schedule adherence", "排班遵时"), rows),
             note,
         ))
     }

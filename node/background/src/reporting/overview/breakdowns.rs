@@ -11,7 +11,7 @@ use strowger_site::limit::format_amount;
 
 use super::Report;
 use super::cdr_totals::{CdrTotals, Outcomes, peaks};
-use crate::reporting::format::{NONE, duration, percent, translator};
+use crate::reporting::format::{NONE, duration, labelled_table, percent, translator};
 
 impl Report<'_> {
     pub(super) fn breakdowns(&self, totals: &CdrTotals) -> Vec<Section> {
@@ -27,23 +27,17 @@ impl Report<'_> {
 
     fn outbound_section(&self, totals: &CdrTotals) -> Section {
         let t = translator(self.request.language);
-        let heads = [
-            t("Campaign", "外呼活动"),
-            t("Calls", "外呼"),
-            t("Connected", "接通"),
-            t("Connect rate", "接通率"),
-            t("Talk", "通话"),
-            t("Wrap-up", "话后整理"),
-        ];
         let row = |title: &str, campaign: &str, tally: &StatsCounters| {
             let filters = [("counted", "outbound"), ("campaign", campaign)];
-            vec![
-                Cell::new(title),
-                self.selected_calls(tally.outbound, self.request.period, &filters),
-                Cell::new(tally.outbound_connected),
-                percent(permille(tally.outbound_connected, tally.outbound)),
-                duration(tally.outbound_talk_ms),
-                duration(tally.outbound_wrap_ms),
+            let calls = self.selected_calls(tally.outbound, self.request.period, &filters);
+            let rate = permille(tally.outbound_connected, tally.outbound);
+            [
+                (t("Campaign", "外呼活动"), Cell::new(title)),
+                (t("Calls", "外呼"), calls),
+                (t("Connected", "接通"), Cell::new(tally.outbound_connected)),
+                (t("Connect rate", "接通率"), percent(rate)),
+                (t("Talk", "通话"), duration(tally.outbound_talk_ms)),
+                (t("Wrap-up", "话后整理"), duration(tally.outbound_wrap_ms)),
             ]
         };
         let campaigns = totals
@@ -57,7 +51,7 @@ impl Report<'_> {
         let total = (totals.outbound.outbound > 0 && !self.is_by_queue())
             .then(|| row(title, "", &totals.outbound));
         self.section(
-            Table::new(t("Outbound", "外呼"), &heads, campaigns.chain(total)),
+            labelled_table(t("Outbound", "外呼"), campaigns.chain(total)),
             "",
         )
     }
@@ -70,18 +64,17 @@ impl Report<'_> {
         let rows = outcomes.into_iter().map(|(name, count)| {
             let filters = [("counted", "outcomes"), ("outcome", name.as_str())];
             let calls = self.selected_calls(*count, self.request.period, &filters);
-            vec![Cell::new(name), calls, percent(permille(*count, all))]
+            [
+                (t("Outcome", "服务小结"), Cell::new(name)),
+                (t("Calls", "通话"), calls),
+                (t("Share", "占比"), percent(permille(*count, all))),
+            ]
         });
-        let heads = [
-            t("Outcome", "服务小结"),
-            t("Calls", "通话"),
-            t("Share", "占比"),
-        ];
         let note = t(
             "A call counts once per agent, under each current segment of its customer and each product of its cases or lead.",
             "每通电话按坐席各计一次，计入客户当前所属的各细分，以及其工单或线索中的各产品。",
         );
-        let mut section = self.section(Table::new(t("Outcomes", "服务小结"), &heads, rows), note);
+        let mut section = self.section(labelled_table(t("Outcomes", "服务小结"), rows), note);
         let titles = [
             t("Outcomes by segment", "按客户细分"),
             t("Segment", "客户细分"),
@@ -145,47 +138,39 @@ impl Report<'_> {
     fn trunk_section(&self, totals: &CdrTotals) -> Section {
         let t = translator(self.request.language);
         let cost = format!("{} {}", t("Cost", "费用"), self.site.tariff.currency);
-        let mut heads = vec![
-            t("Trunk", "中继"),
-            t("Calls", "通话"),
-            t("Peak channels", "并发峰值"),
-            t("Channels", "通道数"),
-            t("Inbound time", "呼入时长"),
-            t("Outbound time", "呼出时长"),
-            t("Billable minutes", "计费分钟"),
-        ];
-        if self.request.sees_costs {
-            heads.extend([
-                t("Outbound cost", "呼出费用"),
-                t("Toll-free cost", "被叫付费"),
-                t("Rental", "月租"),
-                cost.trim_end(),
-            ]);
-        }
         let rows = totals.trunks.iter().map(|(name, trunk)| {
             let spec = self.site.trunks.get(&TrunkName::from(name.as_str()));
+            let channels = spec.map_or_else(|| Cell::new(NONE), |spec| Cell::new(spec.channels));
+            let calls = self.calls(
+                trunk.calls,
+                self.request.period,
+                &[("trunk", name.as_str())],
+            );
+            let peak = peaks(&trunk.legs, &[self.request.period]).pop();
             let mut row = vec![
-                Cell::new(name),
-                self.calls(
-                    trunk.calls,
-                    self.request.period,
-                    &[("trunk", name.as_str())],
+                (t("Trunk", "中继"), Cell::new(name)),
+                (t("Calls", "通话"), calls),
+                (t("Peak channels", "并发峰值"), Cell::new(peak.unwrap_or(0))),
+                (t("Channels", "通道数"), channels),
+                (t("Inbound time", "呼入时长"), duration(trunk.inbound_ms)),
+                (t("Outbound time", "呼出时长"), duration(trunk.outbound_ms)),
+                (
+                    t("Billable minutes", "计费分钟"),
+                    Cell::new(trunk.billed_minutes),
                 ),
-                Cell::new(
-                    peaks(&trunk.legs, &[self.request.period])
-                        .pop()
-                        .unwrap_or(0),
-                ),
-                spec.map_or_else(|| Cell::new(NONE), |spec| Cell::new(spec.channels)),
-                duration(trunk.inbound_ms),
-                duration(trunk.outbound_ms),
-                Cell::new(trunk.billed_minutes),
             ];
             if self.request.sees_costs {
-                let costs = [trunk.outbound_cost, trunk.inbound_cost, trunk.rental];
-                let total = costs.into_iter().fold(0, u64::saturating_add);
-                row.extend(costs.map(format_amount).map(Cell::new));
-                row.push(Cell::new(format_amount(total)));
+                let costs = [
+                    (t("Outbound cost", "呼出费用"), trunk.outbound_cost),
+                    (t("Toll-free cost", "被叫付费"), trunk.inbound_cost),
+                    (t("Rental", "月租"), trunk.rental),
+                ];
+                let total = costs
+                    .iter()
+                    .map(|(_, amount)| *amount)
+                    .fold(0, u64::saturating_add);
+                let costs = costs.into_iter().chain([(cost.trim_end(), total)]);
+                row.extend(costs.map(|(head, amount)| (head, Cell::new(format_amount(amount)))));
             }
             row
         });
@@ -193,7 +178,7 @@ impl Report<'_> {
             "Finished calls only. Minutes are rounded up per call; numbers without a rate add no cost. Rental is prorated by day.",
             "仅含已结束的通话。不足一分钟按一分钟计；未配置费率的号码不计费用；月租按天分摊。",
         );
-        let mut section = self.section(Table::new(t("Trunks", "中继"), &heads, rows), note);
+        let mut section = self.section(labelled_table(t("Trunks", "中继"), rows), note);
         if !totals.trunks.is_empty() {
             let legs = totals.trunks.values().flat_map(|trunk| &trunk.legs);
             let values = peaks(legs, &self.intervals)

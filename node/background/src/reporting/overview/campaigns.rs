@@ -8,7 +8,7 @@ use strowger_model::statistics::tally::permille;
 
 use super::Report;
 use super::dial_totals::{DialCounts, DialTotals};
-use crate::reporting::format::{NONE, duration, percent, translator};
+use crate::reporting::format::{NONE, duration, labelled_table, percent, translator};
 
 const HOUR_MS: f64 = 3_600_000.0;
 
@@ -96,17 +96,13 @@ impl Report<'_> {
         rows: impl Iterator<Item = (Cell, &'t DialCounts)>,
     ) -> Table {
         let t = translator(self.request.language);
-        let mut heads = vec![head];
-        for (english, chinese) in HEADS {
-            heads.push(t(english, chinese));
-        }
+        let heads = HEADS.map(|(english, chinese)| t(english, chinese));
         let rows = rows.map(|(name, counts)| {
-            [name]
+            [(head, name)]
                 .into_iter()
-                .chain(figures(counts))
-                .collect::<Vec<_>>()
+                .chain(heads.into_iter().zip(figures(counts)))
         });
-        Table::new(title, &heads, rows)
+        labelled_table(title, rows)
     }
 
     fn result_table(&self, totals: &DialTotals) -> Table {
@@ -168,16 +164,6 @@ impl Report<'_> {
 
     fn penetration_table(&self) -> Table {
         let (t, client) = (translator(self.request.language), self.client());
-        let heads = [
-            t("Campaign", "外呼活动"),
-            t("List", "名单"),
-            t("Leads", "线索"),
-            t("Attempted", "已拨打"),
-            t("Penetration", "渗透率"),
-            t("Reached", "已触达"),
-            t("Converted", "已成交"),
-            t("Open", "未完成"),
-        ];
         let campaigns = self.site.records.campaigns.iter().filter(|(_, spec)| {
             let has_queue = spec
                 .queue
@@ -193,23 +179,23 @@ impl Report<'_> {
                 .filter(|list| !list.is_deleted() && self.request.scope.sees_list(&self.site, list))
             {
                 let (counts, leads) = (&list.counts, list.counts.tasks.total());
-                rows.push(vec![
-                    Cell::new(name),
-                    Cell::new(&list.name),
-                    Cell::new(leads),
-                    Cell::new(counts.attempted),
-                    percent(permille(counts.attempted, leads)),
-                    Cell::new(counts.tasks.reached),
-                    Cell::new(counts.converted),
-                    Cell::new(counts.tasks.remaining()),
+                let penetration = permille(counts.attempted, leads);
+                rows.push([
+                    (t("Campaign", "外呼活动"), Cell::new(name)),
+                    (t("List", "名单"), Cell::new(&list.name)),
+                    (t("Leads", "线索"), Cell::new(leads)),
+                    (t("Attempted", "已拨打"), Cell::new(counts.attempted)),
+                    (t("Penetration", "渗透率"), percent(penetration)),
+                    (t("Reached", "已触达"), Cell::new(counts.tasks.reached)),
+                    (t("Converted", "已成交"), Cell::new(counts.converted)),
+                    (t("Open", "未完成"), Cell::new(counts.tasks.remaining())),
                 ]);
             }
         }
         Table {
             text_columns: 2,
-            ..Table::new(
+            ..labelled_table(
                 t("List penetration to date", "名单渗透率（截至目前）"),
-                &heads,
                 rows,
             )
         }

@@ -9,50 +9,38 @@ use strowger_model::ids::QueueName;
 
 use super::Report;
 use super::timeline::service_level;
-use crate::reporting::format::{channel, duration, percent, translator};
+use crate::reporting::format::{channel, duration, labelled_table, percent, translator};
 
 impl Report<'_> {
     pub(super) fn channel_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let heads = [
-            t("Queue", "技能组"),
-            t("Channel", "渠道"),
-            t("Offered", "进入排队"),
-            t("Accepted", "受理"),
-            t("Abandoned", "放弃"),
-            t("Service level", "服务水平"),
-            t("Threshold", "时限"),
-            t("ASA", "平均应答速度"),
-            t("First response", "首次响应"),
-            t("AHT", "平均处理时长"),
-            t("Messages in", "收到消息"),
-            t("Messages out", "发出消息"),
-            t("CSAT", "满意度"),
-        ];
         let queues = self.totals(StatsGrouping::Channel, |name| {
             self.queues.contains(&QueueName::from(owner(name)))
         })?;
+        let count = |messages: Option<u64>| Cell::new(messages.unwrap_or(0));
         let rows = queues.iter().map(|one| {
-            vec![
-                Cell::new(owner(&one.name)),
-                self.channel_title(one),
-                Cell::new(one.offered),
-                Cell::new(one.answered),
-                Cell::new(one.abandoned),
-                service_level(one, self.goal(&QueueName::from(owner(&one.name)))),
-                duration(one.sl_target_ms),
-                duration(one.asa_ms),
-                duration(one.first_response_ms),
-                duration(one.aht_ms),
-                Cell::new(one.messages_in.unwrap_or(0)),
-                Cell::new(one.messages_out.unwrap_or(0)),
-                percent(one.satisfied_permille),
+            let goal = self.goal(&QueueName::from(owner(&one.name)));
+            [
+                (t("Queue", "技能组"), Cell::new(owner(&one.name))),
+                (t("Channel", "渠道"), self.channel_title(one)),
+                (t("Offered", "进入排队"), Cell::new(one.offered)),
+                (t("Accepted", "受理"), Cell::new(one.answered)),
+                (t("Abandoned", "放弃"), Cell::new(one.abandoned)),
+                (t("Service level", "服务水平"), service_level(one, goal)),
+                (t("Threshold", "时限"), duration(one.sl_target_ms)),
+                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
+                (
+                    t("First response", "首次响应"),
+                    duration(one.first_response_ms),
+                ),
+                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("Messages in", "收到消息"), count(one.messages_in)),
+                (t("Messages out", "发出消息"), count(one.messages_out)),
+                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
             ]
         });
-        let mut section = Section::from_table(
-            Table::new(t("Digital channels", "数字渠道"), &heads, rows),
-            "",
-        );
+        let mut section =
+            Section::from_table(labelled_table(t("Digital channels", "数字渠道"), rows), "");
         if let Some(section) = &mut section {
             section.tables.push(self.agent_channel_table()?);
         }
@@ -61,35 +49,24 @@ impl Report<'_> {
 
     fn agent_channel_table(&self) -> Result<Table, String> {
         let t = translator(self.request.language);
-        let heads = [
-            t("Agent", "坐席"),
-            t("Channel", "渠道"),
-            t("Accepted", "受理"),
-            t("Missed", "未接"),
-            t("Transfers", "转接"),
-            t("Handled", "办结"),
-            t("AHT", "平均处理时长"),
-            t("CSAT", "满意度"),
-        ];
         let mut agents = self.totals(StatsGrouping::AgentChannel, |name| {
             self.has_agent(owner(name))
         })?;
         agents.retain(|one| one.offers + one.answered + one.talk_ms > 0);
         let rows = agents.iter().map(|one| {
-            vec![
-                self.agent_label(owner(&one.name)),
-                self.channel_title(one),
-                Cell::new(one.answered),
-                Cell::new(one.missed),
-                Cell::new(one.transfers),
-                Cell::new(one.handled.unwrap_or(0)),
-                duration(one.aht_ms),
-                percent(one.satisfied_permille),
+            [
+                (t("Agent", "坐席"), self.agent_label(owner(&one.name))),
+                (t("Channel", "渠道"), self.channel_title(one)),
+                (t("Accepted", "受理"), Cell::new(one.answered)),
+                (t("Missed", "未接"), Cell::new(one.missed)),
+                (t("Transfers", "转接"), Cell::new(one.transfers)),
+                (t("Handled", "办结"), Cell::new(one.handled.unwrap_or(0))),
+                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
             ]
         });
-        Ok(Table::new(
+        Ok(labelled_table(
             t("Conversations by agent", "坐席会话"),
-            &heads,
             rows,
         ))
     }

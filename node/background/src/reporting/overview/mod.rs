@@ -21,7 +21,7 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 use strowger_analytics::statistics::shares::ClientFilter;
 use strowger_analytics::statistics::{
-    IntervalSelection, StatsGrouping, StatsInterval, format_time, period_bounds,
+    self, IntervalSelection, StatsGrouping, StatsInterval, format_time, period_bounds,
 };
 use strowger_api::{CallStats, ops};
 use strowger_formats::document::{Cell, Document};
@@ -110,9 +110,8 @@ impl<'c> Report<'c> {
             .first_site()
             .ok_or("no site configuration has been applied")?;
         let (site, site_version) = (Arc::clone(&row.site), row.version);
-        let zone = strowger_analytics::statistics::tenant_zone(&state, &site.tenant);
-        let counted =
-            strowger_analytics::statistics::subjects(&state, StatsGrouping::Queue).into_iter();
+        let zone = statistics::tenant_zone(&state, &site.tenant);
+        let counted = statistics::subjects(&state, StatsGrouping::Queue).into_iter();
         let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
         let tenures = Arc::clone(&row.tenures);
         let owner =
@@ -303,14 +302,8 @@ impl<'c> Report<'c> {
 
     /// A queue's service level goal, in thousandths; `None` once the queue is removed.
     fn goal(&self, queue: &QueueName) -> Option<u64> {
-        Some(
-            self.site
-                .queues
-                .get(queue)?
-                .sl_percent
-                .unwrap_or(SL_PERCENT)
-                * 10,
-        )
+        let spec = self.site.queues.get(queue)?;
+        Some(spec.sl_percent.unwrap_or(SL_PERCENT) * 10)
     }
 
     /// A count that links to the calls in `span` that match `filters`.

@@ -3,11 +3,11 @@
 use strowger_analytics::statistics::format_time;
 use strowger_analytics::statistics::quality::totals_by_group;
 use strowger_api::ops::ScoresBy;
-use strowger_formats::document::{Cell, Section, Table};
+use strowger_formats::document::{Cell, Section};
 use strowger_model::quality::score::{ScoreRow, scores};
 
 use super::Report;
-use crate::reporting::format::{NONE, percent, translator, url};
+use crate::reporting::format::{NONE, labelled_table, percent, translator, url};
 
 impl Report<'_> {
     pub(super) fn quality_section(&self) -> Option<Section> {
@@ -25,29 +25,27 @@ impl Report<'_> {
             .filter(is_selected)
             .collect();
         let table = |title: &str, head: &str, by: ScoresBy| {
-            let heads = [
-                head,
-                t("Reviews", "质检数"),
-                t("Score", "质检得分"),
-                t("Passed", "合格率"),
-                t("Critical errors", "致命错误"),
-            ];
             let mut groups = totals_by_group(selected.iter().cloned(), by, &self.site, &self.zone);
             groups.retain(|group| by != ScoresBy::Agent || self.has_agent(&group.name));
             let lines = groups.iter().map(|group| {
-                vec![
-                    match group.name.as_str() {
-                        "" => Cell::new(NONE),
-                        id if by == ScoresBy::Agent => self.agent_label(id),
-                        name => Cell::new(name),
-                    },
-                    Cell::link(group.reviews, self.reviews_link(by, &group.name)),
-                    percent(group.score_permille),
-                    percent(group.passed_permille),
-                    Cell::new(group.critical_errors),
+                let label = match group.name.as_str() {
+                    "" => Cell::new(NONE),
+                    id if by == ScoresBy::Agent => self.agent_label(id),
+                    name => Cell::new(name),
+                };
+                let link = self.reviews_link(by, &group.name);
+                [
+                    (head, label),
+                    (t("Reviews", "质检数"), Cell::link(group.reviews, link)),
+                    (t("Score", "质检得分"), percent(group.score_permille)),
+                    (t("Passed", "合格率"), percent(group.passed_permille)),
+                    (
+                        t("Critical errors", "致命错误"),
+                        Cell::new(group.critical_errors),
+                    ),
                 ]
             });
-            Table::new(title, &heads, lines)
+            labelled_table(title, lines)
         };
         let note = t(
             "By the date of scoring, without calibrations and training calls.",

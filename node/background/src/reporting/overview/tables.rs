@@ -10,112 +10,75 @@ use strowger_service::view::acd::agent_name;
 
 use super::Report;
 use super::timeline::service_level;
-use crate::reporting::format::{NONE, duration, percent, translator};
+use crate::reporting::format::{NONE, duration, labelled_table, percent, translator};
 
 impl Report<'_> {
     pub(super) fn queue_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let heads = [
-            t("Queue", "技能组"),
-            t("Offered", "呼入"),
-            t("Answered", "接听"),
-            t("Answered late", "超时接听"),
-            t("Abandoned", "放弃"),
-            t("Overflowed", "溢出"),
-            t("Callbacks", "预约回呼"),
-            t("Transfers", "转接"),
-            t("Service level", "服务水平"),
-            t("Goal", "目标"),
-            t("ASA", "平均应答速度"),
-            t("Slowest answer", "最慢应答"),
-            t("AHT", "平均处理时长"),
-            t("CSAT", "满意度"),
-        ];
         let queues = self.totals(StatsGrouping::Queue, |name| {
             self.queues.contains(&QueueName::from(name))
         })?;
         let rows = queues.iter().filter_map(|one| {
-            let calls = |count, name| {
-                self.calls(
-                    count,
-                    self.request.period,
-                    &[("counted", name), ("queue", one.name.as_str())],
-                )
-            };
+            let calls = |count, name| self.counted_calls(count, name, ("queue", &one.name));
             let goal = self.goal(&QueueName::from(one.name.as_str()));
             let target = goal.zip(one.sl_target_ms);
-            let target = target
-                .map(|(goal, ms)| format!("{}% / {} {}", goal / 10, ms / 1_000, t("s", "秒")));
-            let row = vec![
-                Cell::new(&one.name),
-                calls(one.offered, "offered"),
-                calls(one.answered, "answered"),
-                calls(
-                    one.answered.saturating_sub(one.answered_in_target),
-                    "answered_late",
+            let target = target.map_or_else(
+                || NONE.to_owned(),
+                |(goal, ms)| format!("{}% / {} {}", goal / 10, ms / 1_000, t("s", "秒")),
+            );
+            let late = one.answered.saturating_sub(one.answered_in_target);
+            let row = [
+                (t("Queue", "技能组"), Cell::new(&one.name)),
+                (t("Offered", "呼入"), calls(one.offered, "offered")),
+                (t("Answered", "接听"), calls(one.answered, "answered")),
+                (t("Answered late", "超时接听"), calls(late, "answered_late")),
+                (t("Abandoned", "放弃"), calls(one.abandoned, "abandoned")),
+                (t("Overflowed", "溢出"), calls(one.overflowed, "overflowed")),
+                (
+                    t("Callbacks", "预约回呼"),
+                    calls(one.callback_taken, "callback_taken"),
                 ),
-                calls(one.abandoned, "abandoned"),
-                calls(one.overflowed, "overflowed"),
-                calls(one.callback_taken, "callback_taken"),
-                calls(one.transfers, "transfers"),
-                service_level(one, goal),
-                Cell::new(target.as_deref().unwrap_or(NONE)),
-                duration(one.asa_ms),
-                duration(one.wait_max_ms),
-                duration(one.aht_ms),
-                percent(one.satisfied_permille),
+                (t("Transfers", "转接"), calls(one.transfers, "transfers")),
+                (t("Service level", "服务水平"), service_level(one, goal)),
+                (t("Goal", "目标"), Cell::new(target)),
+                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
+                (t("Slowest answer", "最慢应答"), duration(one.wait_max_ms)),
+                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("CSAT", "满意度"), percent(one.satisfied_permille)),
             ];
             // A removed queue is listed only while it has calls.
             (goal.is_some() || one.offered > 0).then_some(row)
         });
         Ok(Section::from_table(
-            Table::new(t("Queues", "技能组"), &heads, rows),
+            labelled_table(t("Queues", "技能组"), rows),
             "",
         ))
     }
 
     pub(super) fn agent_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let heads = [
-            t("Agent", "坐席"),
-            t("Answered", "接听"),
-            t("Missed", "未接"),
-            t("Transfers", "转接"),
-            t("Talk", "通话"),
-            t("Hold", "保持"),
-            t("Wrap-up", "话后整理"),
-            t("AHT", "平均处理时长"),
-            t("Outbound", "外呼"),
-            t("Outbound talk", "外呼通话"),
-            t("Signed in", "签入"),
-            t("Not ready", "示忙"),
-            t("Occupancy", "占用率"),
-        ];
         let mut agents = self.totals(StatsGrouping::Agent, |id| self.has_agent(id))?;
         agents.retain(|one| one.staffed_ms + one.answered + one.outbound > 0);
         agents.sort_by_cached_key(|one| self.agent_label(&one.name).text);
         let rows = agents.iter().map(|one| {
-            let calls = |count, name| {
-                self.calls(
-                    count,
-                    self.request.period,
-                    &[("counted", name), ("agent", one.name.as_str())],
-                )
-            };
-            vec![
-                self.agent_label(&one.name),
-                calls(one.answered, "answered"),
-                calls(one.missed, "missed"),
-                calls(one.transfers, "transfers"),
-                duration(one.talk_ms),
-                duration(one.hold_ms),
-                duration(one.wrap_ms),
-                duration(one.aht_ms),
-                calls(one.outbound, "outbound"),
-                duration(one.outbound_talk_ms),
-                duration(one.staffed_ms),
-                duration(one.paused_ms),
-                percent(one.occupancy_permille),
+            let calls = |count, name| self.counted_calls(count, name, ("agent", &one.name));
+            [
+                (t("Agent", "坐席"), self.agent_label(&one.name)),
+                (t("Answered", "接听"), calls(one.answered, "answered")),
+                (t("Missed", "未接"), calls(one.missed, "missed")),
+                (t("Transfers", "转接"), calls(one.transfers, "transfers")),
+                (t("Talk", "通话"), duration(one.talk_ms)),
+                (t("Hold", "保持"), duration(one.hold_ms)),
+                (t("Wrap-up", "话后整理"), duration(one.wrap_ms)),
+                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("Outbound", "外呼"), calls(one.outbound, "outbound")),
+                (
+                    t("Outbound talk", "外呼通话"),
+                    duration(one.outbound_talk_ms),
+                ),
+                (t("Signed in", "签入"), duration(one.staffed_ms)),
+                (t("Not ready", "示忙"), duration(one.paused_ms)),
+                (t("Occupancy", "占用率"), percent(one.occupancy_permille)),
             ]
         });
         let note = match self.is_whole_site() {
@@ -125,7 +88,7 @@ impl Report<'_> {
                 "坐席和人力按技能组的现有成员统计，含其在其他技能组的工作。",
             ),
         };
-        let mut section = Section::from_table(Table::new(t("Agents", "坐席"), &heads, rows), note);
+        let mut section = Section::from_table(labelled_table(t("Agents", "坐席"), rows), note);
         if let Some(section) = &mut section {
             section.tables.push(self.reason_table(&agents));
         }
@@ -162,31 +125,25 @@ impl Report<'_> {
 
     pub(super) fn ivr_section(&self) -> Result<Option<Section>, String> {
         let t = translator(self.request.language);
-        let heads = [
-            t("Entry point", "入口"),
-            t("Calls", "通话"),
-            t("Self-service", "自助服务"),
-            t("Containment", "自助率"),
-        ];
         let entries = self.totals(StatsGrouping::Ivr, |_| self.is_whole_site())?;
         let rows = entries.iter().filter(|one| one.ivr_calls > 0).map(|one| {
-            let calls = |count, name| {
-                self.calls(
-                    count,
-                    self.request.period,
-                    &[("counted", name), ("ivr", one.name.as_str())],
-                )
-            };
-            vec![
-                Cell::new(&one.name),
-                calls(one.ivr_calls, ""),
-                calls(one.self_service, "self_service"),
-                percent(one.containment_permille),
+            let calls = |count, name| self.counted_calls(count, name, ("ivr", &one.name));
+            [
+                (t("Entry point", "入口"), Cell::new(&one.name)),
+                (t("Calls", "通话"), calls(one.ivr_calls, "")),
+                (
+                    t("Self-service", "自助服务"),
+                    calls(one.self_service, "self_service"),
+                ),
+                (
+                    t("Containment", "自助率"),
+                    percent(one.containment_permille),
+                ),
             ]
         });
         Ok(self
             .is_whole_site()
-            .then(|| self.section(Table::new("IVR", &heads, rows), "")))
+            .then(|| self.section(labelled_table("IVR", rows), "")))
     }
 
     /// A section with one table, which says so if the table is empty.
@@ -198,5 +155,10 @@ impl Report<'_> {
             ..Section::default()
         };
         Section::from_table(table, note).unwrap_or(empty)
+    }
+
+    /// Links a counter to the calls that it counted for one queue, agent or entry point.
+    fn counted_calls(&self, count: u64, counter: &str, subject: (&str, &str)) -> Cell {
+        self.calls(count, self.request.period, &[("counted", counter), subject])
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strowger_analytics::statistics::{StatsGrouping, StatsInterval};
+use strowger_analytics::statistics::{self, StatsGrouping, StatsInterval};
 use strowger_api::CallStats;
 use strowger_formats::document::{Cell, Chart, Colour, Mark, Section, Series, Table, Tile};
 use strowger_model::ivr::speech::Language;
 use strowger_model::statistics::tally::permille;
 
 use super::{Report, Span};
-use crate::reporting::format::{duration, percent, translator};
+use crate::reporting::format::{duration, labelled_table, percent, translator};
 use crate::reporting::staffing;
 
 struct Interval {
@@ -102,7 +102,7 @@ impl Report<'_> {
     }
 
     fn queue_sum(&self, by: StatsInterval) -> Result<Vec<CallStats>, String> {
-        let source = strowger_analytics::statistics::source_of_queues(
+        let source = statistics::source_of_queues(
             &self.context.state.read(),
             &self.site,
             &self.queues,
@@ -110,7 +110,7 @@ impl Report<'_> {
             &self.visibility(),
         );
         let rows = self.context.cluster.rows();
-        let list = strowger_analytics::statistics::intervals(
+        let list = statistics::intervals(
             &*rows,
             vec![source.without_outcomes()],
             &self.wanted(StatsGrouping::Queue, by),
@@ -260,17 +260,6 @@ impl Report<'_> {
 
     fn interval_table(&self, intervals: &[Interval], goal: Option<u64>) -> Table {
         let t = translator(self.request.language);
-        let heads = [
-            t("Interval", "时段"),
-            t("Offered", "呼入"),
-            t("Answered", "接听"),
-            t("Abandoned", "放弃"),
-            t("Service level", "服务水平"),
-            t("ASA", "平均应答速度"),
-            t("AHT", "平均处理时长"),
-            t("Agents signed in", "签入坐席"),
-            t("Occupancy", "占用率"),
-        ];
         let empty = CallStats::default();
         let active = intervals
             .iter()
@@ -280,25 +269,22 @@ impl Report<'_> {
             let one = &interval.figures;
             let calls =
                 |count, name| self.selected_calls(count, interval.span, &[("counted", name)]);
-            vec![
-                Cell::new(label),
-                calls(one.offered, "offered"),
-                calls(one.answered, "answered"),
-                calls(one.abandoned, "abandoned"),
-                service_level(one, goal),
-                duration(one.asa_ms),
-                duration(one.aht_ms),
-                Cell::new(format!("{:.1}", interval.agents(one.staffed_ms))),
-                percent(one.occupancy_permille),
+            let agents = format!("{:.1}", interval.agents(one.staffed_ms));
+            [
+                (t("Interval", "时段"), Cell::new(label)),
+                (t("Offered", "呼入"), calls(one.offered, "offered")),
+                (t("Answered", "接听"), calls(one.answered, "answered")),
+                (t("Abandoned", "放弃"), calls(one.abandoned, "abandoned")),
+                (t("Service level", "服务水平"), service_level(one, goal)),
+                (t("ASA", "平均应答速度"), duration(one.asa_ms)),
+                (t("AHT", "平均处理时长"), duration(one.aht_ms)),
+                (t("Agents signed in", "签入坐席"), Cell::new(agents)),
+                (t("Occupancy", "占用率"), percent(one.occupancy_permille)),
             ]
         });
         Table {
             is_collapsed: true,
-            ..Table::new(
-                t("Values and calls per interval", "各时段数据与通话"),
-                &heads,
-                rows,
-            )
+            ..labelled_table(t("Values and calls per interval", "各时段数据与通话"), rows)
         }
     }
 }

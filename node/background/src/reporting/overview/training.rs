@@ -1,9 +1,9 @@
 //! The report's table of training time and scores by agent.
 
-use strowger_formats::document::{Cell, Section, Table};
+use strowger_formats::document::{Cell, Section};
 
 use super::Report;
-use crate::reporting::format::{duration, percent, translator};
+use crate::reporting::format::{duration, labelled_table, percent, translator};
 use crate::reporting::training::{calls, totals};
 
 impl Report<'_> {
@@ -16,24 +16,19 @@ impl Report<'_> {
         let calls = calls(&*self.context.cluster.rows(), from..to, |call, one| {
             self.request.scope.sees_training(call, one) && self.has_agent(one.agent.as_str())
         });
-        let heads = [
-            t("Agent", "坐席"),
-            t("Training calls", "培训通话"),
-            t("Missed", "未接"),
-            t("Training time", "培训时长"),
-            t("Scored", "已评分"),
-            t("Mean score", "平均得分"),
-        ];
         let rows = totals(&calls).into_iter().map(|line| {
-            vec![
-                self.agent_label(line.agent.as_str()),
-                Cell::new(line.calls),
-                Cell::new(line.missed),
-                duration(Some(line.duration_ms)),
-                Cell::new(line.scored),
-                percent(line.score_permille),
+            [
+                (t("Agent", "坐席"), self.agent_label(line.agent.as_str())),
+                (t("Training calls", "培训通话"), Cell::new(line.calls)),
+                (t("Missed", "未接"), Cell::new(line.missed)),
+                (
+                    t("Training time", "培训时长"),
+                    duration(Some(line.duration_ms)),
+                ),
+                (t("Scored", "已评分"), Cell::new(line.scored)),
+                (t("Mean score", "平均得分"), percent(line.score_permille)),
             ]
         });
-        Section::from_table(Table::new(t("Training", "培训"), &heads, rows), "")
+        Section::from_table(labelled_table(t("Training", "培训"), rows), "")
     }
 }
