@@ -20,7 +20,6 @@ use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_supervisor::task;
 use tokio::runtime::Handle;
-use tokio::time::MissedTickBehavior;
 
 use crate::crm::{limits, propose_paced};
 
@@ -29,8 +28,7 @@ struct Left;
 
 /// Sorts customers for ever, as long as this node leads.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = tokio::time::interval(limits::SORT_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::SORT_LOOK);
     loop {
         every.tick().await;
         let (index, has_led) = (context.state.read().meta.index, is_active_leader(&context));

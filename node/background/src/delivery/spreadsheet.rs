@@ -261,17 +261,13 @@ impl Excel {
         let (sheet, row) = (&mut self.sheet, self.row);
         for (column, cell) in (0..).zip(cells) {
             match cell {
-                Cell::Empty => {}
-                Cell::Text(text) => {
-                    sheet.write_string(row, column, text)?;
-                }
-                Cell::Number(number) => {
-                    sheet.write_number(row, column, number)?;
-                }
+                Cell::Empty => continue,
+                Cell::Text(text) => sheet.write_string(row, column, text)?,
+                Cell::Number(number) => sheet.write_number(row, column, number)?,
                 Cell::Time(seconds) => {
-                    sheet.write_number_with_format(row, column, days(seconds), &self.time)?;
+                    sheet.write_number_with_format(row, column, days(seconds), &self.time)?
                 }
-            }
+            };
         }
         self.row += 1;
         Ok(())

@@ -58,15 +58,8 @@ fn all_messages<'r>(
     rows: &'r dyn RowsRead,
     row: &'r ConversationRow,
 ) -> impl Iterator<Item = Message> + 'r {
-    (1..=row.messages).filter_map(move |seq| {
-        read::message(
-            rows,
-            MessageId {
-                conversation: row.id,
-                seq,
-            },
-        )
-    })
+    let conversation = row.id;
+    (1..=row.messages).filter_map(move |seq| read::message(rows, MessageId { conversation, seq }))
 }
 
 /// The path of an attachment in the archive. Its name is the sender's, so it cannot be trusted.

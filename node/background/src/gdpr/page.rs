@@ -8,6 +8,8 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
 
+use crate::escape_html;
+
 /// Fields that make up the line of a thing, in this order.
 const LINE: [&str; 18] = [
     "at",
@@ -129,16 +131,7 @@ impl<'a, W: Write> Page<'a, W> {
             let local = moment.to_zoned(self.zone.clone());
             return write!(self.out, "{}", local.strftime("%Y-%m-%d %H:%M:%S"));
         }
-        for letter in text.chars() {
-            match letter {
-                '&' => self.out.write_all(b"&amp;")?,
-                '<' => self.out.write_all(b"&lt;")?,
-                '>' => self.out.write_all(b"&gt;")?,
-                '"' => self.out.write_all(b"&quot;")?,
-                letter => write!(self.out, "{letter}")?,
-            }
-        }
-        Ok(())
+        self.out.write_all(escape_html(text).as_bytes())
     }
 }
 

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use strowger_analytics::search::{SearchIndex, SubjectRows};
 use strowger_model::command::{Command, CrmChange, Reply};
 use strowger_model::crm::{EraseBatch, ErasureMatch, ErasureRow};
-use strowger_model::ids::ErasureId;
 use strowger_model::limits::ERASED_AT_ONCE;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::site::Site;
@@ -19,14 +18,12 @@ use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner, searched_tables};
 use strowger_supervisor::task;
-use tokio::time::MissedTickBehavior;
 
 use crate::gdpr::limits;
 
 /// Erases people for ever, as long as this node leads.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = tokio::time::interval(limits::ERASURE_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::ERASURE_LOOK);
     loop {
         context
             .until(|state| state.erasures.values().any(|row| row.person.is_some()))
@@ -87,18 +84,8 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
             searching.await.map_err(|why| why.to_string())?
         }
     };
-    propose(context, &row, found, next).await
-}
-
-async fn propose(
-    context: &NodeContext,
-    row: &ErasureRow,
-    found: Vec<ErasureMatch>,
-    next: Option<ErasureMatch>,
-) -> Result<(), String> {
-    let erasure: ErasureId = row.id;
     let portion = EraseBatch {
-        erasure,
+        erasure: row.id,
         found,
         next,
     };
@@ -172,6 +159,7 @@ mod tests {
     use strowger_model::crm::DataSubject;
     use strowger_model::crm::erasure::ErasedCounts;
     use strowger_model::encoding::encode_row;
+    use strowger_model::ids::ErasureId;
     use strowger_model::ports::Row;
     use strowger_model::time::TimeMs;
 

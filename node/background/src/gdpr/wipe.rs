@@ -23,15 +23,14 @@ use strowger_service::NodeContext;
 use strowger_state::State;
 use strowger_supervisor::task;
 use tokio::fs::{self, File};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 
 use crate::gdpr::limits;
 use crate::gdpr::report_files;
 
 /// Cleans up for ever.
 pub async fn run(context: Arc<NodeContext>) {
-    let mut every = tokio::time::interval(limits::WIPE_EVERY);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::WIPE_EVERY);
     let (mut cleaned, mut told) = (Instant::now(), "");
     loop {
         every.tick().await;

@@ -15,6 +15,7 @@ mod window;
 pub use strowger_model::operations::job::{Job, JobKind};
 pub use strowger_platform::failure::{Failure, Scope};
 
+pub(crate) use self::attempt::wait_stored;
 pub use self::attempt::{Attempt, commit};
 pub use self::queue::{Batch, Fetch, Outcome, Queue, Spec, Verdict};
 pub use self::runner::{run, run_on_leader};

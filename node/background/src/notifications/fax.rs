@@ -60,8 +60,7 @@ impl Queue for FaxQueue {
             return Ok(Outcome::Postponed(limits::RESTORE_HOLD_RECHECK));
         }
         // Stored rows lag behind the state in memory.
-        let index = self.context.state.read().meta.index;
-        self.context.cluster.wait_applied(index).await;
+        crate::jobs::wait_stored(&self.context).await;
         let stored = read_blocking(&self.context, move |rows| {
             let content = read::message(
                 rows,

@@ -13,7 +13,7 @@ use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::dnc_repair;
 use strowger_supervisor::task;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 
 use super::{propose, sites};
 
@@ -24,8 +24,7 @@ const BACKOFF: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(context: &NodeContext) {
     let mut backoff = BTreeMap::<CampaignName, Instant>::new();
-    let mut rounds = tokio::time::interval(Duration::from_millis(ROUND_MS));
-    rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut rounds = crate::ticker(Duration::from_millis(ROUND_MS));
     loop {
         context
             .until_configured(|site| {

@@ -21,7 +21,6 @@ use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::outbound::campaign_rule::{CampaignScan, CandidateBatch, ScanLimits};
 use strowger_supervisor::task;
-use tokio::time::MissedTickBehavior;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.
 pub async fn run(context: Arc<NodeContext>) {
@@ -46,8 +45,7 @@ async fn propose(context: &NodeContext, tenant: &TenantId, change: TaskChange) -
 }
 
 async fn following(context: &NodeContext) {
-    let mut every = tokio::time::interval(limits::CAMPAIGN_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::CAMPAIGN_LOOK);
     loop {
         context
             .until_configured(|site| {

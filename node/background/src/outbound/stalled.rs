@@ -16,7 +16,6 @@ use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_service::view::outbound::stalled_campaign::{StallReason, stall_reason};
-use tokio::time::MissedTickBehavior;
 
 use super::sites;
 use crate::outbound::limits;
@@ -59,8 +58,7 @@ impl Quiet {
 /// Raises the alarm for campaigns that stand still, for ever, as long as this node leads.
 pub(super) async fn watch(context: &NodeContext) {
     let (mut quiet, mut told) = (Quiet::default(), BTreeSet::<CampaignName>::new());
-    let mut every = tokio::time::interval(limits::CAMPAIGN_IDLE_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::CAMPAIGN_IDLE_LOOK);
     loop {
         if told.is_empty() {
             context

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use strowger_analytics::statistics::visibility::Visibility;
-use strowger_analytics::statistics::{IntervalSelection, StatsGrouping};
+use strowger_analytics::statistics::{self, IntervalSelection, StatsGrouping};
 use strowger_api::CallStats;
 use strowger_model::ids::{AgentId, ClientName};
 use strowger_model::site::{AgentSpec, Site};
@@ -21,17 +21,12 @@ pub(crate) fn each_interval(
     mut take: impl FnMut(CallStats),
 ) -> Result<(), String> {
     let (rows, now) = (context.cluster.rows(), context.now());
-    let sources =
-        strowger_analytics::statistics::sources(&context.state.read(), wanted, now, scope);
+    let sources = statistics::sources(&context.state.read(), wanted, now, scope);
     for source in sources
         .into_iter()
         .filter(|source| is_wanted(source.name()))
     {
-        let list = strowger_analytics::statistics::intervals(
-            &*rows,
-            vec![source.without_outcomes()],
-            wanted,
-        );
+        let list = statistics::intervals(&*rows, vec![source.without_outcomes()], wanted);
         list.map_err(|why| why.to_string())?
             .into_iter()
             .for_each(&mut take);
@@ -63,12 +58,9 @@ pub(crate) fn fill_queues(
     scope: &AccessScope,
     list: &mut [CallStats],
 ) -> Result<(), String> {
-    let site = context
-        .state
-        .read()
-        .first_site()
-        .map(|row| row.site.clone());
-    let Some(site) = site else { return Ok(()) };
+    let Ok(site) = context.site() else {
+        return Ok(());
+    };
     let keyed = list
         .iter_mut()
         .map(|one| ((one.name.clone(), one.from_at.clone()), one));

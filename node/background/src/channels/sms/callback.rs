@@ -43,12 +43,7 @@ impl Callback<'_> {
             ApiError::new(code::FORBIDDEN, "SMS callback authentication failed", next)
         };
         let id = AccountId::new(Medium::Sms, self.account);
-        let site = context
-            .state
-            .read()
-            .first_site()
-            .map(|row| row.site.clone())
-            .ok_or_else(denied)?;
+        let site = context.site().map_err(|_| denied())?;
         let account = Account {
             context,
             site: &site,

@@ -25,7 +25,6 @@ use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::cluster::quorum::is_active_leader;
 use strowger_supervisor::task;
-use tokio::time::MissedTickBehavior;
 
 use self::import::SyncAbort;
 use crate::crm::limits;
@@ -107,8 +106,7 @@ impl SyncJob {
 /// Copies tables for ever, as long as this node leads.
 pub async fn run(context: Arc<NodeContext>) {
     let mut told = BTreeSet::new();
-    let mut every = tokio::time::interval(limits::COPY_LOOK);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = crate::ticker(limits::COPY_LOOK);
     loop {
         if told.is_empty() {
             context

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use strowger_analytics::statistics::StatsInterval;
-use strowger_model::site::ReportBy;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
@@ -21,12 +20,7 @@ pub(super) async fn render_file(
         let state = context.state.read();
         Request {
             period: (due.from, due.to),
-            by: match due.spec.by {
-                ReportBy::Quarter => Some(StatsInterval::Quarter),
-                ReportBy::Hour => Some(StatsInterval::Hour),
-                ReportBy::Day => Some(StatsInterval::Day),
-                ReportBy::Whole => None,
-            },
+            by: Some(due.interval()).filter(|by| *by != StatsInterval::Whole),
             queue: None,
             client: due.spec.client.as_ref().map(ToString::to_string),
             sees_costs: scope.is_unrestricted(),

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_analytics::statistics::{IntervalSelection, StatsGrouping, StatsInterval};
+use strowger_analytics::statistics::{self, IntervalSelection, StatsGrouping, StatsInterval};
 use strowger_model::ids::{AgentId, ReportName, TenantId};
 use strowger_model::ports::RowsRead;
 use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
@@ -69,19 +69,9 @@ impl ExportTable {
         path: &Path,
     ) -> Result<(), String> {
         let now = context.now();
-        let sources = strowger_analytics::statistics::sources(
-            &context.state.read(),
-            wanted,
-            now,
-            &self.scope,
-        );
-        let sources = strowger_analytics::statistics::quality::with_scores(
-            &*context.cluster.rows(),
-            sources,
-            wanted,
-        );
-        let list =
-            strowger_analytics::statistics::intervals(&*context.cluster.rows(), sources, wanted);
+        let sources = statistics::sources(&context.state.read(), wanted, now, &self.scope);
+        let sources = statistics::quality::with_scores(&*context.cluster.rows(), sources, wanted);
+        let list = statistics::intervals(&*context.cluster.rows(), sources, wanted);
         let mut list = list.map_err(|why| why.to_string())?;
         let state = context.state.read();
         list.retain(|one| self.scope.sees_intervals(&state, wanted.of, &one.name));
@@ -201,7 +191,7 @@ impl Due {
             ReportEvery::Week => "this-week",
             ReportEvery::Month => "this-month",
         };
-        let (from, to) = strowger_analytics::statistics::period::parse(period, at, &self.zone)?;
+        let (from, to) = statistics::period::parse(period, at, &self.zone)?;
         Some(Self { from, to, ..self })
     }
 
@@ -212,12 +202,21 @@ impl Due {
             ReportEvery::Week => "%G-W%V",
             ReportEvery::Month => "%Y-%m",
         };
-        strowger_analytics::statistics::format_time(self.from, &self.zone, form)
+        statistics::format_time(self.from, &self.zone, form)
     }
 
     fn file(&self) -> String {
         let ending = self.spec.format.as_str();
         format!("{} {}.{ending}", self.name, self.period())
+    }
+
+    fn interval(&self) -> StatsInterval {
+        match self.spec.by {
+            ReportBy::Quarter => StatsInterval::Quarter,
+            ReportBy::Hour => StatsInterval::Hour,
+            ReportBy::Day => StatsInterval::Day,
+            ReportBy::Whole => StatsInterval::Whole,
+        }
     }
 
     fn table(&self, scope: AccessScope, mask: Mask) -> ExportTable {
@@ -234,12 +233,7 @@ impl Due {
         let figures = of.map(|of| IntervalSelection {
             of,
             name: None,
-            by: match self.spec.by {
-                ReportBy::Quarter => StatsInterval::Quarter,
-                ReportBy::Hour => StatsInterval::Hour,
-                ReportBy::Day => StatsInterval::Day,
-                ReportBy::Whole => StatsInterval::Whole,
-            },
+            by: self.interval(),
             from: self.from,
             to: self.to,
         });

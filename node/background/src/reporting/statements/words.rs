@@ -9,7 +9,7 @@ use strowger_model::site::{PricedUnit, SlaSpec};
 use strowger_model::statistics::statement::{Statement, StatementFigure};
 use strowger_model::statistics::tally::Formula;
 
-use crate::reporting::format::channel;
+use crate::reporting::format::{channel, translator};
 
 /// The number of a line.
 #[derive(Clone, Copy)]
@@ -202,11 +202,8 @@ pub(super) fn unit(per: &PricedUnit, language: Language) -> String {
     translate(words, language)
 }
 
-pub(super) fn translate([english, chinese]: [&str; 2], language: Language) -> String {
-    match language {
-        Language::En | Language::Pack(_) => english.to_owned(),
-        Language::Zh => chinese.to_owned(),
-    }
+pub(super) fn translate([english, chinese]: Texts, language: Language) -> String {
+    translator(language)(english, chinese).to_owned()
 }
 
 /// The words of pages and sheets around the numbers, by name.
