@@ -137,10 +137,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
     let mut seen = BTreeSet::new();
     for row in table.rows() {
         let row = row?;
-        if let Some(error) = &row.error {
-            return Err(Error::new(error.as_str(), "correct or remove the row").at(row.line));
-        }
-        let cells = Cells { table, row: &row };
+        let cells = Cells::new(table, &row)?;
         // Exports may overlap. Without an id, equal rows may be different calls.
         let identity =
             ["call_id", "date", "start", "second", "queue"].map(|field| cells.text(field));
@@ -187,17 +184,26 @@ fn refuse_serial_dates(table: &Table) -> Result<(), Error> {
     Ok(())
 }
 
-struct Cells<'t> {
+pub struct Cells<'t> {
     table: &'t Table,
     row: &'t Row,
 }
 
-impl Cells<'_> {
-    fn text(&self, field: &str) -> &str {
+impl<'t> Cells<'t> {
+    pub fn new(table: &'t Table, row: &'t Row) -> Result<Self, Error> {
+        match &row.error {
+            Some(error) => {
+                Err(Error::new(error.as_str(), "correct or remove the row").at(row.line))
+            }
+            None => Ok(Self { table, row }),
+        }
+    }
+
+    pub fn text(&self, field: &str) -> &str {
         self.table.value(self.row, field).unwrap_or_default()
     }
 
-    fn invalid(&self, field: &str, next: &str) -> Error {
+    pub fn invalid(&self, field: &str, next: &str) -> Error {
         Error::new(
             format!("invalid {field} \"{}\"", excerpt(self.text(field))),
             next,

@@ -4,7 +4,6 @@ use strowger_formats::document::{
     Cell, Chart, Colour, Document, Mark, Section, Series, Table, Tile,
 };
 
-use crate::estimate::Estimate;
 use crate::report::{Interval, Metric, Metrics, Report, ScenarioReport};
 use crate::text::{self, HEADLINES};
 
@@ -117,15 +116,7 @@ fn scenario(report: &Report, index: usize) -> Section {
 }
 
 fn tile(metric: &Metric) -> Tile {
-    let bare = |value: f64| {
-        text::value(&Metric {
-            estimate: Some(Estimate {
-                value,
-                margin: None,
-            }),
-            ..*metric
-        })
-    };
+    let bare = |value: f64| text::bare(value, metric.unit);
     let margin = metric.estimate.and_then(|estimate| estimate.margin);
     Tile {
         label: metric.label.to_owned(),

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use strowger_formats::table::cell::excerpt;
 use strowger_formats::table::{CellFormat, Error, Field, Options, Schema, Source, Table, fold};
 use strowger_planning::asterisk::CallLog;
 
+use crate::calls::Cells;
 use crate::time::Clock;
 use crate::{input, limits};
 
@@ -79,32 +79,22 @@ fn from_table(
     let mut periods = Vec::new();
     for row in table.rows() {
         let row = row?;
-        if let Some(error) = &row.error {
-            return Err(Error::new(error.as_str(), "correct or remove the row").at(row.line));
-        }
-        let text = |field: &str| table.value(&row, field).unwrap_or_default();
-        let invalid = |field: &str, next: &str| {
-            Error::new(
-                format!("invalid {field} \"{}\"", excerpt(text(field))),
-                next,
-            )
-            .at(row.line)
-        };
+        let cells = Cells::new(&table, &row)?;
         // A bare time of day would fall on a day out of range, and is refused.
         let time = |field: &str| {
             clock
-                .parse(text(field), Date::ZERO)
-                .ok_or_else(|| invalid(field, "use a time such as 2027-03-01 09:00:15"))
+                .parse(cells.text(field), Date::ZERO)
+                .ok_or_else(|| cells.invalid(field, "use a time such as 2027-03-01 09:00:15"))
         };
         let (from, to) = (time(start)?, time(end)?);
-        match fold(text("state")).as_str() {
-            _ if to < from => return Err(invalid(end, "a state cannot end before it starts")),
+        match fold(cells.text("state")).as_str() {
+            _ if to < from => return Err(cells.invalid(end, "a state cannot end before it starts")),
             "ready" | "offered" | "talking" | "held" | "wrapup" => {
-                periods.push((text("agent").to_owned(), from, to))
+                periods.push((cells.text("agent").to_owned(), from, to))
             }
             "paused" | "notready" | "nophone" | "signedout" => {}
             _ => {
-                return Err(invalid(
+                return Err(cells.invalid(
                     "state",
                     "use ready, offered, talking, held, wrap_up, paused, no_phone or signed_out",
                 ));

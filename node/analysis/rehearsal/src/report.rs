@@ -250,6 +250,7 @@ type Sample<'a> = (&'a Scenario, &'a [Run]);
 type Name = (&'static str, &'static str, Unit);
 type OfQueue = fn(&StatsCounters, Formula) -> Option<f64>;
 type OfRun = fn(&Run) -> Option<f64>;
+type CountOfRun = fn(&Run) -> u64;
 
 const QUEUE_METRICS: [(Name, OfQueue); 7] = [
     (("offered", "Offered", Unit::Count), |tally, _| {
@@ -304,34 +305,21 @@ const RUN_METRICS: [(Name, OfRun); 6] = [
     ),
 ];
 
-const WORKLOAD_METRICS: [(Name, OfRun); 8] = [
-    (("transfers", "Transfers", Unit::Count), |run| {
-        Some(run.total.transfers as f64)
+const WORKLOAD_COUNTS: [(&str, &str, CountOfRun); 8] = [
+    ("transfers", "Transfers", |run| run.total.transfers),
+    ("redials", "Redials", |run| run.redials),
+    ("campaign_dials", "Campaign dials", |run| run.dials),
+    ("campaign_connects", "Campaign connects", |run| run.connects),
+    ("campaign_abandons", "Campaign abandons", |run| {
+        run.campaign_abandons
     }),
-    (("redials", "Redials", Unit::Count), |run| {
-        Some(run.redials as f64)
+    ("chats", "Chats offered", |run| run.chats),
+    ("chats_answered", "Chats answered", |run| {
+        run.chat_queues.answered
     }),
-    (("campaign_dials", "Campaign dials", Unit::Count), |run| {
-        Some(run.dials as f64)
+    ("chats_in_target", "Chats answered in target", |run| {
+        run.chat_queues.answered_in_target
     }),
-    (
-        ("campaign_connects", "Campaign connects", Unit::Count),
-        |run| Some(run.connects as f64),
-    ),
-    (
-        ("campaign_abandons", "Campaign abandons", Unit::Count),
-        |run| Some(run.campaign_abandons as f64),
-    ),
-    (("chats", "Chats offered", Unit::Count), |run| {
-        Some(run.chats as f64)
-    }),
-    (("chats_answered", "Chats answered", Unit::Count), |run| {
-        Some(run.chat_queues.answered as f64)
-    }),
-    (
-        ("chats_in_target", "Chats answered in target", Unit::Count),
-        |run| Some(run.chat_queues.answered_in_target as f64),
-    ),
 ];
 
 struct Analysis<'a> {
@@ -353,14 +341,10 @@ impl Analysis<'_> {
         let of_queues = QUEUE_METRICS.map(|(name, value)| {
             self.metric(name, |scenario, run| value(&run.total, formula(scenario)))
         });
-        let of_run = RUN_METRICS
-            .into_iter()
-            .chain(WORKLOAD_METRICS)
-            .map(|(name, value)| self.metric(name, |_, run| value(run)));
+        let of_run = RUN_METRICS.map(|(name, value)| self.metric(name, |_, run| value(run)));
+        let workload = WORKLOAD_COUNTS.map(|(key, label, count)| self.count(key, label, count));
         let outcomes = Outcome::ALL.map(|(outcome, key, label)| {
-            self.metric((key, label, Unit::Count), |_, run| {
-                Some(run.outcomes[outcome as usize] as f64)
-            })
+            self.count(key, label, |run| run.outcomes[outcome as usize])
         });
         let (mut queues, mut targets) = (BTreeMap::new(), BTreeSet::new());
         for (queue, spec) in &scenario.centre.model.site.queues {
@@ -408,7 +392,13 @@ impl Analysis<'_> {
         ScenarioReport {
             name: name.join(", "),
             service_level_basis: format!("{} within {target}", formula(scenario).as_str()),
-            totals: Metrics(of_queues.into_iter().chain(of_run).collect()),
+            totals: Metrics(
+                of_queues
+                    .into_iter()
+                    .chain(of_run)
+                    .chain(workload)
+                    .collect(),
+            ),
             outcomes: Metrics(outcomes.into()),
             queues,
             intervals: intervals.collect(),
@@ -436,6 +426,10 @@ impl Analysis<'_> {
             difference,
             recorded: None,
         }
+    }
+
+    fn count(&self, key: &'static str, label: &'static str, count: impl Fn(&Run) -> u64) -> Metric {
+        self.metric((key, label, Unit::Count), |_, run| Some(count(run) as f64))
     }
 
     fn estimate(&self, values: impl Iterator<Item = Option<f64>>) -> Option<Estimate> {

@@ -143,19 +143,9 @@ pub fn value(metric: &Metric) -> String {
 }
 
 pub fn recorded(metric: &Metric) -> String {
-    let text = |value: f64| {
-        figure(
-            Estimate {
-                value,
-                margin: None,
-            },
-            metric.unit,
-            " %",
-        )
-    };
     metric
         .recorded
-        .map(|value| format!("recorded {}", text(value)))
+        .map(|value| format!("recorded {}", bare(value, metric.unit)))
         .unwrap_or_default()
 }
 
@@ -183,4 +173,10 @@ fn figure(estimate: Estimate, unit: Unit, percent: &str) -> String {
         estimate.value * scale,
         margin.unwrap_or_default()
     )
+}
+
+/// Formats a value without a margin.
+pub fn bare(value: f64, unit: Unit) -> String {
+    let margin = None;
+    figure(Estimate { value, margin }, unit, " %")
 }

@@ -14,7 +14,7 @@ use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use super::{
-    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, bounds, scan, source,
+    Group, Rule, StatsGrouping, StatsInterval, StatsSource, Waiting, period_bounds, scan, source,
     tenant_zone,
 };
 use crate::statistics::visibility::Visibility;
@@ -66,12 +66,9 @@ pub(super) fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
             }
             _ => return None,
         };
-        Some(Group {
-            name: format!("{}:{owner}", medium.as_str()),
-            rule: rule(state.site(&tenant)?, medium, queue),
-            tenant,
-            parts: vec![(subject, false)],
-        })
+        let name = format!("{}:{owner}", medium.as_str());
+        let rule = rule(state.site(&tenant)?, medium, queue);
+        Some(Group::single(&tenant, &name, rule, subject))
     });
     groups.collect()
 }
@@ -224,7 +221,7 @@ impl BoardSource {
             channel: channel.to_owned(),
             waiting: u64::try_from(waiting.len()).unwrap_or(u64::MAX),
             waiting_since_at: waiting.iter().copied().min().map(Into::into),
-            today: service(bounds(now, StatsInterval::Day, zone).0),
+            today: service(period_bounds(now, StatsInterval::Day, zone).0),
             half_hour: service(quarter_of(now).before(2 * QUARTER_MS)),
             sl_target_ms: group.rule.target_ms,
             sl_goal_permille: self.goal_permille,

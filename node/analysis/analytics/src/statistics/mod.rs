@@ -42,7 +42,7 @@ use self::shares::{ClientShare, Counters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
 /// How the service level of a group is computed: the formula and target its queues share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Rule {
     formula: Formula,
     /// `None` if queues with different targets are added up.
@@ -83,11 +83,7 @@ impl Rule {
                 .short_ms
                 .filter(|short| Some(*short) == next.short_ms),
         });
-        shared.unwrap_or(Self {
-            formula: Formula::default(),
-            target_ms: None,
-            short_ms: None,
-        })
+        shared.unwrap_or_default()
     }
 }
 
@@ -101,6 +97,20 @@ struct Group {
 }
 
 impl Group {
+    fn single(tenant: &TenantId, name: &str, rule: Rule, subject: Subject) -> Self {
+        Self {
+            tenant: tenant.clone(),
+            name: name.to_owned(),
+            rule,
+            parts: vec![(subject, false)],
+        }
+    }
+
+    fn of_agent(state: &State, tenant: &TenantId, agent: &AgentId) -> Self {
+        let rule = Rule::shared(state.site(tenant).map(|site| &**site));
+        Self::single(tenant, agent.as_str(), rule, Subject::Agent(agent.clone()))
+    }
+
     /// The share to which the reader, or the client that this group is, limits one of its subjects.
     fn share(
         &self,
@@ -143,12 +153,8 @@ fn queues(state: &State) -> Vec<Group> {
         let Subject::Queue(queue) = subject else {
             return None;
         };
-        Some(Group {
-            tenant: tenant.clone(),
-            name: queue.to_string(),
-            rule: Rule::of(state.site(tenant).map(|site| &**site), queue),
-            parts: vec![(subject.clone(), false)],
-        })
+        let rule = Rule::of(state.site(tenant).map(|site| &**site), queue);
+        Some(Group::single(tenant, queue.as_str(), rule, subject.clone()))
     });
     known.collect()
 }
@@ -165,13 +171,9 @@ fn agent_keys(state: &State) -> std::collections::BTreeSet<(TenantId, AgentId)> 
 }
 
 fn agents(state: &State) -> Vec<Group> {
-    let group = |(tenant, agent): (TenantId, AgentId)| Group {
-        name: agent.to_string(),
-        rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
-        tenant,
-        parts: vec![(Subject::Agent(agent), false)],
-    };
-    agent_keys(state).into_iter().map(group).collect()
+    let keys = agent_keys(state).into_iter();
+    keys.map(|(tenant, agent)| Group::of_agent(state, &tenant, &agent))
+        .collect()
 }
 
 /// Teams with their present members. Agents without a team are left out.
@@ -230,15 +232,11 @@ fn tiers(state: &State) -> Vec<Group> {
         };
         let site = state.site(tenant);
         let goal = site.and_then(|site| site.tier_spec(Some(tier.as_str()))?.goal_ms);
-        Some(Group {
-            tenant: tenant.clone(),
-            name: tier.clone(),
-            rule: Rule {
-                target_ms: goal,
-                ..Rule::shared(site.map(|site| &**site))
-            },
-            parts: vec![(subject.clone(), false)],
-        })
+        let rule = Rule {
+            target_ms: goal,
+            ..Rule::shared(site.map(|site| &**site))
+        };
+        Some(Group::single(tenant, tier, rule, subject.clone()))
     });
     known.collect()
 }
@@ -248,11 +246,8 @@ fn ivr_entries(state: &State) -> Vec<Group> {
         .figures
         .keys()
         .filter(|(_, subject)| matches!(subject, Subject::Ivr(_)));
-    let groups = entries.map(|(tenant, subject)| Group {
-        tenant: tenant.clone(),
-        name: subject.name().to_owned(),
-        rule: Rule::shared(None),
-        parts: vec![(subject.clone(), false)],
+    let groups = entries.map(|(tenant, subject)| {
+        Group::single(tenant, subject.name(), Rule::default(), subject.clone())
     });
     groups.collect()
 }
@@ -701,12 +696,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSou
         running: running(state, &tenant, &subject, now),
         in_time: Vec::new(),
         waiting: Vec::new(),
-        group: Group {
-            rule: Rule::shared(state.site(&tenant).map(|site| &**site)),
-            name: agent.id.to_string(),
-            tenant,
-            parts: vec![(subject, false)],
-        },
+        group: Group::of_agent(state, &tenant, &agent.id),
     }
 }
 
@@ -737,7 +727,7 @@ pub fn intervals(
     let mut list = Vec::new();
     for source in sources {
         let mut sums: BTreeMap<(TimeMs, TimeMs), StatsCounters> = BTreeMap::new();
-        let begin = bounds(wanted.from, wanted.by, &source.zone).0;
+        let begin = period_bounds(wanted.from, wanted.by, &source.zone).0;
         let is_whole = wanted.by == StatsInterval::Whole;
         if is_whole {
             // It has a line even if nothing was counted.
@@ -848,14 +838,14 @@ fn cached_bounds(by: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) -> (Time
         let (from, to) = last.get();
         // Hours overlap where daylight saving time shifts by 30 minutes.
         if by == StatsInterval::Hour || !(from..to).contains(&at) {
-            last.set(bounds(at, by, zone));
+            last.set(period_bounds(at, by, zone));
         }
         last.get()
     }
 }
 
 /// Beginning and end of the interval that contains `at`.
-fn bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
+pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     let quarter = quarter_of(at);
     let local = || {
         let stamp = quarter.timestamp().unwrap_or(Timestamp::MAX);
@@ -894,12 +884,7 @@ fn bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
 }
 
 pub fn day_start(at: TimeMs, zone: &TimeZone) -> TimeMs {
-    bounds(at, StatsInterval::Day, zone).0
-}
-
-/// The day or month in which `at` lies: its beginning, and that of the next one.
-pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
-    bounds(at, by, zone)
+    period_bounds(at, StatsInterval::Day, zone).0
 }
 
 /// A time by the clock of a time zone, in a form such as `%Y-%m-%d`.

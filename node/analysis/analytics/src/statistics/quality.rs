@@ -12,7 +12,9 @@ use strowger_model::statistics::tally::Subject;
 use strowger_model::time::TimeMs;
 
 use crate::statistics::visibility::scored_contact;
-use crate::statistics::{IntervalSelection, StatsGrouping, StatsSource, bounds, format_time};
+use crate::statistics::{
+    IntervalSelection, StatsGrouping, StatsSource, format_time, period_bounds,
+};
 
 /// The totals of each group, by name.
 pub fn totals_by_group(
@@ -69,7 +71,7 @@ pub fn with_scores(
 ) -> Vec<StatsSource> {
     let Some(from) = sources
         .first()
-        .map(|first| bounds(wanted.from, wanted.by, &first.zone).0)
+        .map(|first| period_bounds(wanted.from, wanted.by, &first.zone).0)
     else {
         return sources;
     };

@@ -14,7 +14,7 @@ use strowger_model::statistics::tally::{QUARTER_MS, StatsCounters, Subject, quar
 use strowger_model::time::TimeMs;
 use strowger_state::{SharedState, State};
 
-use super::{Rule, StatsInterval, bounds, in_time, scan, tenant_zone};
+use super::{Rule, StatsInterval, in_time, period_bounds, scan, tenant_zone};
 use crate::statistics::limits;
 use crate::statistics::visibility::Visibility;
 
@@ -66,7 +66,7 @@ impl RollingStats {
         now: TimeMs,
     ) {
         let day = |queue: &TenantQueue| {
-            bounds(
+            period_bounds(
                 now,
                 StatsInterval::Day,
                 &tenant_zone(&state.read(), &queue.0),

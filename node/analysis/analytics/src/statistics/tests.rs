@@ -125,7 +125,7 @@ fn intervals_begin_and_end_by_the_clock_of_the_tenant() {
         ),
     ];
     for (zone, by, moment, from, to) in table {
-        let found = bounds(at(moment), by, &TimeZone::get(zone).expect("known"));
+        let found = period_bounds(at(moment), by, &TimeZone::get(zone).expect("known"));
         assert_eq!(found, (at(from), at(to)), "{zone} {by:?} {moment}");
     }
 }
