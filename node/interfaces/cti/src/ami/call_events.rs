@@ -106,7 +106,7 @@ impl<'u> Transition<'u> {
                 .previous(channel)
                 .is_none_or(|old| old.state != ChannelState::Up)
             {
-                events.add(Class::Call, "Newstate").channel("", channel);
+                events.add_for(Class::Call, "Newstate", channel);
             }
         }
         self.join_queue(events);
@@ -140,8 +140,7 @@ impl<'u> Transition<'u> {
     fn hangup_requests(&self, events: &mut Events) {
         for channel in self.continuing().filter(|channel| channel.has_hung_up()) {
             let cause = hangup_cause(channel);
-            let mut event = events.add(Class::Call, "HangupRequest");
-            event.channel("", channel);
+            let mut event = events.add_for(Class::Call, "HangupRequest", channel);
             if cause.q850 != UNDEFINED {
                 event.put("Cause", cause.q850).tech_cause(cause);
             }
@@ -153,11 +152,10 @@ impl<'u> Transition<'u> {
             let was_holding = self.previous(channel).is_some_and(Channel::is_holding);
             if channel.is_holding() && !was_holding {
                 events
-                    .add(Class::Call, "Hold")
-                    .channel("", channel)
+                    .add_for(Class::Call, "Hold", channel)
                     .put("MusicClass", "default");
             } else if was_holding && !channel.is_holding() {
-                events.add(Class::Call, "Unhold").channel("", channel);
+                events.add_for(Class::Call, "Unhold", channel);
             }
         }
     }
@@ -234,25 +232,19 @@ impl<'u> Transition<'u> {
             false => (before.position, before.queue_length.saturating_sub(1)),
         };
         if matches!(after.row.ending, Some((Disposition::Abandoned, _))) {
-            set_variable(
-                caller,
-                "DIALEDTIME",
-                self.at.since(caller.leg.started_at) / 1_000,
-                events,
-            );
+            let dialled_s = self.at.since(caller.leg.started_at) / 1_000;
+            set_variable(caller, "DIALEDTIME", dialled_s, events);
             set_variable(caller, "ANSWEREDTIME", 0, events);
             set_variable(caller, "ABANDONED", "TRUE", events);
             events
-                .add(Class::Agent, "QueueCallerAbandon")
-                .channel("", caller)
+                .add_for(Class::Agent, "QueueCallerAbandon", caller)
                 .put("Queue", &visit.queue)
                 .put("Position", position)
                 .put("OriginalPosition", before.first_position)
                 .put("HoldTime", self.at.since(visit.entered_at) / 1_000);
         }
         events
-            .add(Class::Agent, "QueueCallerLeave")
-            .channel("", caller)
+            .add_for(Class::Agent, "QueueCallerLeave", caller)
             .put("Queue", &visit.queue)
             .put("Position", position)
             .put("Count", count);
@@ -268,8 +260,7 @@ impl<'u> Transition<'u> {
         let caller = channels(self.after).next()?;
         application(caller, "Queue", visit.queue.as_str(), events);
         events
-            .add(Class::Agent, "QueueCallerJoin")
-            .channel("", caller)
+            .add_for(Class::Agent, "QueueCallerJoin", caller)
             .put("Queue", &visit.queue)
             .put("Position", self.after.position)
             .put("Count", self.after.queue_length);
@@ -400,7 +391,7 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
         },
         false => channel.with_state(ChannelState::Ring).unconnected(),
     };
-    events.add(Class::Call, "Newchannel").channel("", fresh);
+    events.add_for(Class::Call, "Newchannel", fresh);
     if channel.call.variables.contains_key(ACCOUNT_CODE) {
         new_account_code(fresh, "", events);
     }
@@ -408,8 +399,7 @@ fn new_channel(channel: Channel<'_>, events: &mut Events) {
 
 fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Events) {
     events
-        .add(Class::Dialplan, "Newexten")
-        .channel("", channel)
+        .add_for(Class::Dialplan, "Newexten", channel)
         .put("Extension", channel.exten)
         .put("Application", name)
         .put("AppData", argument);
@@ -417,8 +407,7 @@ fn application(channel: Channel<'_>, name: &str, argument: &str, events: &mut Ev
 
 fn set_variable(channel: Channel<'_>, name: &str, value: impl Display, events: &mut Events) {
     events
-        .add(Class::Dialplan, "VarSet")
-        .channel("", channel)
+        .add_for(Class::Dialplan, "VarSet", channel)
         .put("Variable", name)
         .put("Value", value);
 }
@@ -429,14 +418,12 @@ fn hang_up(channel: Channel<'_>, events: &mut Events) {
     // Asterisk sends this when a channel's dialplan ends.
     if channel.state != ChannelState::Ringing && channel.dialled_by().is_none() {
         events
-            .add(Class::Call, "SoftHangupRequest")
-            .channel("", channel)
+            .add_for(Class::Call, "SoftHangupRequest", channel)
             .put("Cause", Cause::NORMAL.q850)
             .tech_cause(cause);
     }
     events
-        .add(Class::Call, "Hangup")
-        .channel("", channel)
+        .add_for(Class::Call, "Hangup", channel)
         .put("Cause", cause.q850)
         .put("Cause-txt", cause_text(cause.q850))
         .tech_cause(cause);

@@ -2,6 +2,7 @@
 
 use strowger_model::ids::CallId;
 
+use super::channel::Channel;
 use super::dialplan::Dialplan;
 use super::filter::{Class, Filters};
 use super::message::Message;
@@ -80,6 +81,18 @@ impl Events {
         self.mark(Entry::Event(class));
         let mut message = Message::new(&mut self.text, "Event", name);
         message.put("Privilege", class.privilege());
+        message
+    }
+
+    /// Begins an event with the headers of `channel`.
+    pub(super) fn add_for(
+        &mut self,
+        class: Class,
+        name: &str,
+        channel: Channel<'_>,
+    ) -> Message<'_> {
+        let mut message = self.add(class, name);
+        message.channel("", channel);
         message
     }
 

@@ -27,47 +27,36 @@ pub(super) struct Application {
 }
 
 impl Application {
-    /// Answers `StartApplicationSession`.
+    /// Answers `StartApplicationSession`. The error is the negative response.
     pub fn start(
         cti: &Arc<Cti>,
         connection: &mut Connection,
         request: &Element,
-    ) -> (Element, Option<(Self, Session)>) {
-        let Some(version) = version(request) else {
-            return (
-                negative(
-                    START,
-                    "requestedProtocolVersionNotSupported",
-                    &format!("request {NAMESPACE}"),
-                ),
-                None,
-            );
-        };
+    ) -> Result<(Element, Self, Session), Element> {
+        let version = version(request).ok_or_else(|| {
+            let detail = format!("request {NAMESPACE}");
+            negative(START, "requestedProtocolVersionNotSupported", &detail)
+        })?;
         if request.value("sessionID").is_some() {
             let detail = "sessions cannot be recovered: start a new one, and restart the monitors";
-            return (negative(START, "invalidApplicationInfo", detail), None);
+            return Err(negative(START, "invalidApplicationInfo", detail));
         }
-        let session = match cti.login(connection, request.value("password").unwrap_or_default()) {
-            Ok(session) => session,
-            Err(refused) => {
-                let fault = refused.0;
-                let (error, next) = match &*fault.code {
-                    code::UNAUTHORIZED | code::LOGIN_FAILED | code::FORBIDDEN => (
-                        "invalidApplicationInfo",
-                        "send a valid token as the password",
-                    ),
-                    _ => ("serverResourcesBusy", &*fault.next),
-                };
-                return (
-                    negative(
-                        START,
-                        error,
-                        &format!("{}: {}; {next}", fault.code, fault.what),
-                    ),
-                    None,
-                );
-            }
-        };
+        let login = cti.login(connection, request.value("password").unwrap_or_default());
+        let session = login.map_err(|refused| {
+            let fault = refused.0;
+            let (error, next) = match &*fault.code {
+                code::UNAUTHORIZED | code::LOGIN_FAILED | code::FORBIDDEN => (
+                    "invalidApplicationInfo",
+                    "send a valid token as the password",
+                ),
+                _ => ("serverResourcesBusy", &*fault.next),
+            };
+            negative(
+                START,
+                error,
+                &format!("{}: {}; {next}", fault.code, fault.what),
+            )
+        })?;
         let mut application = Self {
             id: format!("{:032X}", rand::random::<u128>()),
             duration_s: CSTA_SESSION_DEFAULT_S,
@@ -78,7 +67,7 @@ impl Application {
             .with_text("sessionID", &application.id)
             .with_text("actualProtocolVersion", version)
             .with(application.reset(request));
-        (response, Some((application, session)))
+        Ok((response, application, session))
     }
 
     /// Answers a request about the session; `None` for any other request.

@@ -48,6 +48,8 @@ pub(super) const KINDS: [Kind; 13] = [
     TRANSFERRED,
 ];
 
+type Observers = Vec<(String, Option<State>)>;
+
 /// An event, before it is addressed to a monitor.
 pub(super) struct Event {
     pub kind: Kind,
@@ -58,7 +60,7 @@ pub(super) struct Event {
     /// The parameters after it.
     pub tail: Vec<Element>,
     /// The devices whose monitors report it, each with its local connection state.
-    pub observers: Vec<(String, Option<State>)>,
+    pub observers: Observers,
 }
 
 impl Event {
@@ -133,12 +135,25 @@ struct Events(Vec<Event>);
 impl Events {
     /// Reports the end of a call. It has no devices left, so only call-type monitors receive this.
     fn clear(&mut self, call: &Call) {
+        let head = vec![Element::leaf("callID", &call.id).inside(&["clearedCall"])];
+        let tail = vec![Element::leaf("cause", "normalClearing"), call.linkage()];
+        self.push(call, CALL_CLEARED, head, tail, Vec::new());
+    }
+
+    fn push(
+        &mut self,
+        call: &Call,
+        kind: Kind,
+        head: Vec<Element>,
+        tail: Vec<Element>,
+        observers: Observers,
+    ) {
         self.0.push(Event {
             call: Some(call.id.clone()),
-            kind: CALL_CLEARED,
-            head: vec![Element::leaf("callID", &call.id).inside(&["clearedCall"])],
-            tail: vec![Element::leaf("cause", "normalClearing"), call.linkage()],
-            observers: Vec::new(),
+            kind,
+            head,
+            tail,
+            observers,
         });
     }
 
@@ -239,13 +254,7 @@ impl Events {
             "cause",
             causes[usize::from(secondary.is_some())],
         )];
-        self.0.push(Event {
-            call: Some(call.id.clone()),
-            kind,
-            head,
-            tail,
-            observers,
-        });
+        self.push(call, kind, head, tail, observers);
     }
 
     /// Reports the remaining differences between a call's connections and the target's.
@@ -367,13 +376,7 @@ impl Events {
             // Clients take Diverted as the end of their own connection.
             observers.retain(|(device, _)| *device == connection.device);
             let tail = vec![Element::leaf("cause", cause)];
-            self.0.push(Event {
-                call: Some(call.id.clone()),
-                kind: DIVERTED,
-                head,
-                tail,
-                observers,
-            });
+            self.push(call, DIVERTED, head, tail, observers);
         }
     }
 
@@ -429,13 +432,7 @@ impl Events {
             tail.extend(private_data(call.variables().into_iter().chain(acd)));
         }
         let observers = set_state(call, connection, state);
-        self.0.push(Event {
-            call: Some(call.id.clone()),
-            kind,
-            head,
-            tail,
-            observers,
-        });
+        self.push(call, kind, head, tail, observers);
     }
 }
 
@@ -458,11 +455,7 @@ fn is_announcing_failure(call: &Call) -> bool {
 }
 
 /// Changes, adds or removes a connection, and returns the devices that observe it.
-fn set_state(
-    call: &mut Call,
-    connection: &Connection,
-    state: State,
-) -> Vec<(String, Option<State>)> {
+fn set_state(call: &mut Call, connection: &Connection, state: State) -> Observers {
     match call
         .connections
         .iter_mut()

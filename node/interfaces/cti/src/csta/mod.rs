@@ -43,27 +43,26 @@ pub(crate) async fn serve(cti: Arc<Cti>, connection: Connection) -> io::Result<(
         input: BytesMut::new(),
     };
     while let Some((invoke, request)) = link.receive().await? {
-        let (response, started) = match request {
-            Ok(request) if request.name == application::START => {
-                Application::start(&cti, &mut link.connection, &request)
+        let started = request.map_err(Failure::element).and_then(|request| {
+            if request.name != application::START {
+                let detail = "send StartApplicationSession first";
+                return Err(Failure::operation("securityViolation", detail).element());
             }
-            Ok(_) => (
-                Failure::operation("securityViolation", "send StartApplicationSession first")
-                    .element(),
-                None,
-            ),
-            Err(failure) => (failure.element(), None),
-        };
-        link.respond(invoke, response).await?;
-        if let Some((application, session)) = started {
-            let services = Services {
-                context: Arc::clone(&cti.context),
-                session,
-                monitors: Monitors::default(),
-                routing: Routing::default(),
-                status: StatusRegistration::default(),
-            };
-            return run_session(link, application, services).await;
+            Application::start(&cti, &mut link.connection, &request)
+        });
+        match started {
+            Err(refusal) => link.respond(invoke, refusal).await?,
+            Ok((response, application, session)) => {
+                link.respond(invoke, response).await?;
+                let services = Services {
+                    context: Arc::clone(&cti.context),
+                    session,
+                    monitors: Monitors::default(),
+                    routing: Routing::default(),
+                    status: StatusRegistration::default(),
+                };
+                return run_session(link, application, services).await;
+            }
         }
     }
     Ok(())

@@ -15,9 +15,7 @@ pub(super) fn begin_dial(channel: Channel<'_>, events: &mut Events) {
         if !channel.is_internal() {
             new_caller_id(fresh, events);
         }
-        events
-            .add(Class::Call, "NewConnectedLine")
-            .channel("", fresh);
+        events.add_for(Class::Call, "NewConnectedLine", fresh);
     }
     events.end_setup(channel.call.id);
     // Queue() dials a member's interface.
@@ -28,7 +26,7 @@ pub(super) fn begin_dial(channel: Channel<'_>, events: &mut Events) {
     );
     // A 180 is not replicated, so a channel counts as ringing from its INVITE on.
     let ringing = channel.with_state(ChannelState::Ringing);
-    events.add(Class::Call, "Newstate").channel("", ringing);
+    events.add_for(Class::Call, "Newstate", ringing);
     dial_event("DialState", caller, ringing, events).put("DialStatus", "RINGING");
 }
 
@@ -67,7 +65,7 @@ impl<'u> Transition<'u> {
     fn end_dial(&self, channel: Channel<'u>, events: &mut Events) {
         let (status, caller) = (dial_status(channel), self.caller_of(channel));
         if status == "ANSWER" {
-            events.add(Class::Call, "Newstate").channel("", channel);
+            events.add_for(Class::Call, "Newstate", channel);
             if let Some(caller) = caller.filter(|_| !is_queue_member(channel)) {
                 set_variable(caller, "DIALSTATUS", status, events);
             }
@@ -128,9 +126,7 @@ impl<'u> Transition<'u> {
                 new_account_code(channel, old.account_code(), events);
             }
             if old.connected_line() != channel.connected_line() {
-                events
-                    .add(Class::Call, "NewConnectedLine")
-                    .channel("", channel);
+                events.add_for(Class::Call, "NewConnectedLine", channel);
             }
         }
     }
@@ -138,8 +134,7 @@ impl<'u> Transition<'u> {
 
 pub(super) fn new_account_code(channel: Channel<'_>, old: &str, events: &mut Events) {
     events
-        .add(Class::Call, "NewAccountCode")
-        .channel("", channel)
+        .add_for(Class::Call, "NewAccountCode", channel)
         .put("OldAccountCode", old);
 }
 
@@ -151,8 +146,7 @@ fn new_caller_id(channel: Channel<'_>, events: &mut Events) {
         false => "0 (Presentation Allowed, Not Screened)",
     };
     events
-        .add(Class::Call, "NewCallerid")
-        .channel("", channel)
+        .add_for(Class::Call, "NewCallerid", channel)
         .put("CID-CallingPres", presentation);
 }
 
