@@ -11,8 +11,8 @@ use strowger_cluster::offline::{self, AsOf, RawStore, Replay, StoreInspection, T
 use strowger_engine::ExchangeMachine;
 use strowger_model::conversation::AttachmentFile;
 use strowger_model::ports::{FEATURE_LEVEL, Table};
+use strowger_state::SharedState;
 use strowger_state::store::is_readable;
-use strowger_state::{NoopWakeSink, SharedState};
 
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::fault::{OperatorError, code, printable};
@@ -38,8 +38,7 @@ pub fn run(
     output: Output,
     has_attachment: impl Fn(&AttachmentFile) -> bool,
 ) -> Result<(), OperatorError> {
-    let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let (state, mut machine) = crate::offline_machine();
     let surveyed = offline::inspect_store(data, &mut machine, is_readable);
     let mut survey = surveyed.map_err(|error| {
         OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string())

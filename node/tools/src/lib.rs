@@ -16,3 +16,13 @@ pub mod limits;
 pub mod recover;
 pub mod repair;
 pub mod setup;
+
+use strowger_engine::ExchangeMachine;
+use strowger_state::{NoopWakeSink, SharedState};
+
+/// A state machine that wakes no actors, with its state.
+fn offline_machine() -> (SharedState, ExchangeMachine) {
+    let state = SharedState::default();
+    let machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    (state, machine)
+}

@@ -8,7 +8,6 @@
 use std::path::Path;
 
 use strowger_cluster::offline::{self, Recovery};
-use strowger_engine::ExchangeMachine;
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
@@ -16,8 +15,6 @@ use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
-use strowger_state::NoopWakeSink;
-use strowger_state::SharedState;
 use strowger_state::store::is_readable;
 
 /// Prints the consequences of a recovery of the node of `file`; with `force`, carries it out.
@@ -34,8 +31,7 @@ pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
         let fault = fault.with_node_paths(&config.file, &config.data);
         fault.at(config.data.display().to_string())
     };
-    let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let (state, mut machine) = crate::offline_machine();
     let survey = offline::inspect_store(&config.data, &mut machine, is_readable);
     let survey = survey.map_err(|error| failed(&error))?;
     if let Some(finding) = survey.findings.first().filter(|_| !survey.restored) {

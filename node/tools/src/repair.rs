@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use strowger_cluster::ClusterConfig;
 use strowger_cluster::repair::{Progress, Repair};
-use strowger_engine::ExchangeMachine;
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::ids::NodeId;
@@ -15,8 +14,6 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::{bootstrap, runtime};
-use strowger_state::NoopWakeSink;
-use strowger_state::SharedState;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -73,8 +70,7 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
 
 /// Checks that the node can start on the copied rows, and that a majority vouches for them.
 fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
-    let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let (state, mut machine) = crate::offline_machine();
     machine.restore(rows);
     if let Some(level) = machine.unsupported_level(&[]) {
         return Err(format!(

@@ -85,13 +85,8 @@ impl Deletions {
                     agent: None,
                     action: ConversationAction::Delete,
                 });
-                (
-                    entry,
-                    Command::Conversation {
-                        tenant: row.tenant,
-                        change,
-                    },
-                )
+                let tenant = row.tenant;
+                (entry, Command::Conversation { tenant, change })
             }
             Table::Case => {
                 let row: Case = decode_row(value)?;
@@ -125,14 +120,12 @@ impl Deletions {
                     ));
                     return None;
                 }
-                (
-                    entry,
-                    Command::Message {
-                        tenant: row.tenant,
-                        message: row.id,
-                        change: VoicemailChange::Remove,
-                    },
-                )
+                let command = Command::Message {
+                    tenant: row.tenant,
+                    message: row.id,
+                    change: VoicemailChange::Remove,
+                };
+                (entry, command)
             }
             _ => return None,
         };

@@ -5,11 +5,9 @@ use std::path::Path;
 
 use strowger_cluster::copy::{CopyPosition, RowsWriter};
 use strowger_cluster::offline::{AsOf, Replay};
-use strowger_engine::ExchangeMachine;
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::ids::BlobId;
 use strowger_model::ports::{Machine, Table};
-use strowger_state::NoopWakeSink;
 use strowger_state::SharedState;
 
 use crate::backup::{FORMAT, Manifest};
@@ -24,8 +22,7 @@ pub(crate) struct ExportedState {
 
 /// A state machine that wakes no actors.
 pub(crate) fn machine() -> (SharedState, Box<dyn Machine>) {
-    let state = SharedState::default();
-    let machine = ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink));
+    let (state, machine) = crate::offline_machine();
     #[cfg(debug_assertions)]
     let machine = strowger_engine::failpoint::from_environment(machine);
     (state, Box::new(machine))

@@ -139,15 +139,10 @@ impl Manifest {
     /// Reads the manifest, whether or not this version can read the rows.
     pub(crate) fn read_any_level(folder: &Path) -> Result<Self, OperatorError> {
         let path = folder.join(NAME);
-        let text = match File::open(&path) {
-            Ok(file) => {
-                let mut text = String::new();
-                let read = file.take(BYTES_MAX).read_to_string(&mut text);
-                read.map_err(|error| damaged(&path, error.to_string()))?;
-                text
-            }
-            Err(error) => return Err(damaged(&path, format!("incomplete backup: {error}"))),
-        };
+        let file = File::open(&path)
+            .map_err(|error| damaged(&path, format!("incomplete backup: {error}")))?;
+        let text = std::io::read_to_string(file.take(BYTES_MAX))
+            .map_err(|error| damaged(&path, error.to_string()))?;
         let form = serde_json::from_str::<AnyForm>(&text);
         let form = form.map_err(|error| damaged(&path, error.to_string()))?;
         if form.manifest.format > FORMAT {

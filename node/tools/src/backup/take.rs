@@ -199,15 +199,9 @@ async fn take(
         }
         Ok((manifest, left_out))
     };
-    let (manifest, left_out): (Manifest, OmittedFiles) = match written.await {
-        Ok(written) => written,
-        Err(fault) => {
-            // The files are useless, and nobody would take the folder's temporary name for a
-            // backup.
-            let _ = std::fs::remove_dir_all(&draft);
-            return Err(fault);
-        }
-    };
+    // After a failure the files are useless, and nobody would take the temporary name for a backup.
+    let discard = |_: &OperatorError| drop(std::fs::remove_dir_all(&draft));
+    let (manifest, left_out) = written.await.inspect_err(discard)?;
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
     println!(
         "backup cluster={} node={} entry={} rows={} files={} bytes={bytes} dir={}",
@@ -380,7 +374,6 @@ pub(crate) struct HashingWriter {
     path: String,
     file: File,
     hasher: blake3::Hasher,
-    bytes: u64,
 }
 
 impl HashingWriter {
@@ -389,14 +382,12 @@ impl HashingWriter {
             file: File::create_new(folder.join(&path))?,
             path,
             hasher: blake3::Hasher::new(),
-            bytes: 0,
         })
     }
 
     fn add(&mut self, bytes: &[u8]) -> std::io::Result<()> {
         self.file.write_all(bytes)?;
         self.hasher.update(bytes);
-        self.bytes += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         Ok(())
     }
 
@@ -404,7 +395,7 @@ impl HashingWriter {
         self.file.sync_all()?;
         Ok(FileHash {
             path: self.path,
-            bytes: self.bytes,
+            bytes: self.hasher.count(),
             blake3: self.hasher.finalize().to_hex().to_string(),
         })
     }

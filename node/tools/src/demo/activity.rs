@@ -127,7 +127,7 @@ pub(super) fn dial(
     lead.is_converted &= lead.attempts.iter().any(|(.., outcome)| outcome.is_some());
 }
 
-fn calls_of<'c>(shift: &Shift, calls: &'c [SyntheticCall]) -> Vec<&'c SyntheticCall> {
+pub(super) fn calls_of<'c>(shift: &Shift, calls: &'c [SyntheticCall]) -> Vec<&'c SyntheticCall> {
     calls
         .iter()
         .filter(|call| call.agent.as_ref().map(AgentId::as_str) == Some(shift.agent))

@@ -53,19 +53,13 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
             && ["ready", "no_phone"].contains(&agent.state.as_str())
     });
     let is_email = chat.channel == "email";
-    let (path, body) = match (chat.state.as_str(), real) {
-        ("offered", _) => (
-            ops::interaction_command(&chat.id).to_string(),
-            json!({"type": "accept"}),
-        ),
-        ("active", _) if chat.customer_left || (is_email && chat.unanswered_at.is_none()) => (
-            ops::interaction_command(&chat.id).to_string(),
-            json!({"type": "close", "outcome": "question"}),
-        ),
-        ("active", Some(agent)) => (
-            ops::interaction_command(&chat.id).to_string(),
-            json!({"type": "transfer", "agent": agent.id}),
-        ),
+    let mut path = ops::interaction_command(&chat.id).to_string();
+    let body = match (chat.state.as_str(), real) {
+        ("offered", _) => json!({"type": "accept"}),
+        ("active", _) if chat.customer_left || (is_email && chat.unanswered_at.is_none()) => {
+            json!({"type": "close", "outcome": "question"})
+        }
+        ("active", Some(agent)) => json!({"type": "transfer", "agent": agent.id}),
         ("active", None) if chat.unanswered_at.is_some() => {
             let text = if is_email {
                 EMAIL_REPLY
@@ -74,10 +68,8 @@ async fn work(clerk: &DemoDesk, chat: &Conversation, simulated: &[String]) {
             } else {
                 REPLY
             };
-            (
-                ops::interaction_reply(&chat.id).to_string(),
-                json!({"id": format!("demo-{}-{}", chat.id, chat.messages), "text": text}),
-            )
+            path = ops::interaction_reply(&chat.id).to_string();
+            json!({"id": format!("demo-{}-{}", chat.id, chat.messages), "text": text})
         }
         _ => return,
     };

@@ -17,7 +17,6 @@ use strowger_api::{
 };
 
 use super::http::{DemoClient, DemoClientError};
-use crate::limits;
 
 /// The id of the customer whose machine leaks in the story that the quickstart tells.
 pub(super) const ANNA: &str = "1234";
@@ -454,7 +453,7 @@ async fn send(
     path: &str,
     upload: &impl Serialize,
 ) -> Result<(), DemoClientError> {
-    let taken: CustomerImport = api.post(path, upload, limits::REQUEST_TIMEOUT).await?;
+    let taken: CustomerImport = api.post(path, upload).await?;
     match taken.rejected {
         0 => Ok(()),
         rejected => Err(DemoClientError::Incomplete(taken.id, rejected)),

@@ -4,6 +4,7 @@
 //! Each step checks what exists already, so that an interrupted start is continued. Nodes join
 //! with one-time tokens like any others; no file is copied from one data folder to another.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -96,13 +97,10 @@ impl Exchange {
         sip: &[SocketAddr],
     ) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
-        loop {
-            let missing = self.missing(sip).await;
-            let Some(missing) = missing else {
-                return Ok(());
-            };
+        while let Some(missing) = self.missing(sip).await {
             patience(deadline, &missing, folder, nodes).await?;
         }
+        Ok(())
     }
 
     /// The first thing that is not ready yet; `None` when all is.
@@ -112,11 +110,7 @@ impl Exchange {
                 return Some(format!("node {number} is not ready"));
             }
         }
-        let rows = match self
-            .first_api()
-            .get::<Vec<Node>>(ops::node_list::OPERATION.path)
-            .await
-        {
+        let rows = match self.node_rows().await {
             Ok(rows) => rows,
             Err(error) => return Some(error.to_string()),
         };
@@ -131,15 +125,15 @@ impl Exchange {
             .map(|address| format!("no node holds {address}"))
     }
 
+    async fn node_rows(&self) -> Result<Vec<Node>, DemoClientError> {
+        self.first_api().get(ops::node_list::OPERATION.path).await
+    }
+
     /// Waits until every node is up and votes.
     async fn agree(&self, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
-            let waiting_for = match self
-                .first_api()
-                .get::<Vec<Node>>(ops::node_list::OPERATION.path)
-                .await
-            {
+            let waiting_for = match self.node_rows().await {
                 Ok(rows) if rows.iter().filter(|row| votes(row)).count() >= self.apis.len() => {
                     return Ok(());
                 }
@@ -162,11 +156,7 @@ impl Exchange {
         loop {
             let asked = self
                 .first_api()
-                .post::<Invitation>(
-                    ops::node_invite::OPERATION.path,
-                    &body,
-                    limits::REQUEST_TIMEOUT,
-                )
+                .post::<Invitation>(ops::node_invite::OPERATION.path, &body)
                 .await;
             let waiting_for = match asked {
                 Ok(invitation) => return Ok(invitation.token),
@@ -230,21 +220,14 @@ fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
         Err(IdentityError::Missing(_)) => identity::init(&data, NAME, 1, cluster_address(1)),
         known => known,
     };
-    known.map_err(|error| {
-        let next = "start over with --fresh";
-        OperatorError::from_error(code::DEMO_NODE, &error, next).at("node 1")
-    })
+    known.map_err(|error| identity_error(1, &error))
 }
 
 async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), OperatorError> {
-    let place = format!("node {number}");
     let data = folder.data_dir(number);
     let joined =
         task::spawn_blocking(move || identity::join(&data, &token, cluster_address(number)));
-    let refused = |error: &dyn std::fmt::Display| {
-        OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh")
-            .at(place.clone())
-    };
+    let refused = |error: &dyn Display| identity_error(number, error);
     let joined: Result<Identity, JoinError> = joined.await.map_err(|error| refused(&error))?;
     let identity = joined.map_err(|error| refused(&error))?;
     if identity.node != u64::from(number) {
@@ -252,6 +235,11 @@ async fn join(folder: &DemoDir, number: u8, token: String) -> Result<(), Operato
         return Err(refused(&what));
     }
     Ok(())
+}
+
+fn identity_error(number: u8, error: &dyn Display) -> OperatorError {
+    OperatorError::from_error(code::DEMO_NODE, error, "start over with --fresh")
+        .at(format!("node {number}"))
 }
 
 #[cfg(test)]

@@ -93,22 +93,13 @@ impl DemoDir {
     pub(super) fn clear(&self) -> Result<(), OperatorError> {
         for number in 1..=NODES_MAX {
             let folder = self.node_dir(number);
-            match fs::remove_dir_all(&folder) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(trouble(&folder, &error));
-                }
-                Ok(()) | Err(_) => {}
-            }
+            ignore_missing(fs::remove_dir_all(&folder))
+                .map_err(|error| trouble(&folder, &error))?;
         }
         // The site's own files stay: they are written again if their content differs.
         for name in FILES {
             let path = self.root.join(name);
-            match fs::remove_file(&path) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(trouble(&path, &error));
-                }
-                Ok(()) | Err(_) => {}
-            }
+            ignore_missing(fs::remove_file(&path)).map_err(|error| trouble(&path, &error))?;
         }
         Ok(())
     }
@@ -196,14 +187,9 @@ impl DemoDir {
     ) -> Result<(), OperatorError> {
         let path = self.phones_file();
         let mut out = csv::Writer::from_writer(Vec::new());
-        let rows = phones.iter().map(|(extension, word)| [extension, word]);
+        let mut rows = phones.iter().map(|(extension, word)| [extension, word]);
         out.write_record(["extension", "password"])
-            .and_then(|()| {
-                for row in rows {
-                    out.write_record(row)?;
-                }
-                Ok(())
-            })
+            .and_then(|()| rows.try_for_each(|row| out.write_record(row)))
             .map_err(|error| trouble(&path, &error))?;
         let text = out
             .into_inner()
@@ -232,11 +218,7 @@ pub(super) fn cluster_address(number: u8) -> SocketAddr {
 pub(super) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), OperatorError> {
     let draft = path.with_extension("new");
     let written = || -> std::io::Result<()> {
-        if let Err(error) = fs::remove_file(&draft)
-            && error.kind() != std::io::ErrorKind::NotFound
-        {
-            return Err(error);
-        }
+        ignore_missing(fs::remove_file(&draft))?;
         let mut options = OpenOptions::new();
         options.write(true).create_new(true).mode(mode);
         let mut file = options.open(&draft)?;
@@ -277,6 +259,13 @@ fn node_file(number: u8) -> String {
          \n[limits]\nper_source_rps = 200\ntrusted_sources = [\"127.0.0.1/32\"]\n\
          \n[log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
     )
+}
+
+fn ignore_missing(removed: std::io::Result<()>) -> std::io::Result<()> {
+    match removed {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        other => other,
+    }
 }
 
 #[cfg(test)]

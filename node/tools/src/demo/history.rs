@@ -23,7 +23,6 @@ use super::business::Business;
 use super::company::Company;
 use super::http::{DemoClient, DemoClientError};
 use super::reviews::{self, Dialogue};
-use crate::limits::REQUEST_TIMEOUT;
 
 /// Enough for a forecast's backtest.
 const DAYS: i32 = 42;
@@ -144,7 +143,7 @@ async fn load_lists(api: &DemoClient, now: &Zoned) -> Result<(), DemoClientError
             json!({ "rows": leads, "settings": { "paused": true } }),
         ),
     ] {
-        api.post::<Value>(path, &body, REQUEST_TIMEOUT).await?;
+        api.post::<Value>(path, &body).await?;
     }
     Ok(())
 }
@@ -176,7 +175,7 @@ async fn send(api: &DemoClient, body: &Value) -> Result<(), DemoClientError> {
     let mut retries = 0;
     loop {
         match api
-            .post::<Value>(ops::demo_history::OPERATION.path, body, REQUEST_TIMEOUT)
+            .post::<Value>(ops::demo_history::OPERATION.path, body)
             .await
         {
             Err(DemoClientError::Refused(409, _)) if retries > 0 => return Ok(()),
@@ -279,10 +278,7 @@ fn staffing(shifts: &[Shift], calls: &[SyntheticCall]) -> Vec<(AgentId, TimeMs, 
     let mut all = Vec::new();
     for shift in shifts {
         let agent = AgentId::from(shift.agent);
-        let own: Vec<&SyntheticCall> = calls
-            .iter()
-            .filter(|call| call.agent.as_ref() == Some(&agent))
-            .collect();
+        let own = activity::calls_of(shift, calls);
         for from in (shift.work.start / QUARTER_MS..shift.work.end / QUARTER_MS)
             .map(|index| index * QUARTER_MS)
         {

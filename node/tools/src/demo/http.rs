@@ -7,6 +7,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use strowger_api::{ErrorBody, Problem};
 
+use crate::limits::REQUEST_TIMEOUT;
+
 /// Bytes read of a response. A longer one is an error.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
@@ -14,12 +16,6 @@ const ANSWER_BYTES_MAX: u64 = 16 << 20;
 pub(super) struct DemoClient {
     address: SocketAddr,
     token_file: PathBuf,
-}
-
-#[derive(Debug)]
-pub(super) struct DemoResponse {
-    pub status: u16,
-    pub body: Vec<u8>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -52,22 +48,25 @@ impl DemoClient {
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DemoClientError> {
-        let answer = self.ask("GET", path, None, Duration::from_secs(5)).await?;
-        self.decode(&answer)
+        let answer = self
+            .ask("GET", path, Vec::new(), Duration::from_secs(5))
+            .await?;
+        self.decode(answer)
     }
 
     pub(super) async fn responds_ok(&self, path: &str) -> bool {
-        let answer = self.ask("GET", path, None, Duration::from_secs(2)).await;
-        answer.is_ok_and(|answer| answer.status == 200)
+        let answer = self
+            .ask("GET", path, Vec::new(), Duration::from_secs(2))
+            .await;
+        answer.is_ok_and(|(status, _)| status == 200)
     }
 
     pub(super) async fn post<T: DeserializeOwned>(
         &self,
         path: &str,
         body: &impl serde::Serialize,
-        patience: Duration,
     ) -> Result<T, DemoClientError> {
-        self.send("POST", path, body, patience).await
+        self.send("POST", path, body, REQUEST_TIMEOUT).await
     }
 
     pub(super) async fn send<T: DeserializeOwned>(
@@ -79,30 +78,28 @@ impl DemoClient {
     ) -> Result<T, DemoClientError> {
         let body = serde_json::to_vec(body)
             .map_err(|error| DemoClientError::Strange(self.address, error.to_string()))?;
-        let answer = self.ask(method, path, Some(body), patience).await?;
-        self.decode(&answer)
+        let answer = self.ask(method, path, body, patience).await?;
+        self.decode(answer)
     }
 
     pub(super) async fn upload<T: DeserializeOwned>(
         &self,
         path: &str,
         file: &[u8],
-        patience: Duration,
     ) -> Result<T, DemoClientError> {
         let answer = self
-            .ask("POST", path, Some(file.to_vec()), patience)
+            .ask("POST", path, file.to_vec(), REQUEST_TIMEOUT)
             .await?;
-        self.decode(&answer)
+        self.decode(answer)
     }
 
     async fn ask(
         &self,
         method: &str,
         path: &str,
-        body: Option<Vec<u8>>,
+        body: Vec<u8>,
         patience: Duration,
-    ) -> Result<DemoResponse, DemoClientError> {
-        let body = body.unwrap_or_default();
+    ) -> Result<(u16, Vec<u8>), DemoClientError> {
         // A node creates the file during its first start, possibly after it has begun to listen.
         let token = std::fs::read_to_string(&self.token_file).unwrap_or_default();
         if token.trim().is_empty() && path.starts_with("/v1/") {
@@ -115,7 +112,7 @@ impl DemoClient {
             .header("Authorization", format!("Bearer {}", token.trim()))
             .header("Content-Type", "application/json")
             .body(body);
-        let exchange = move || -> Result<DemoResponse, ureq::Error> {
+        let exchange = move || -> Result<(u16, Vec<u8>), ureq::Error> {
             let agent = strowger_platform::http_client::agent(&[]);
             let mut response = agent.run(
                 agent
@@ -128,24 +125,23 @@ impl DemoClient {
                 .with_config()
                 .limit(ANSWER_BYTES_MAX)
                 .read_to_vec()?;
-            Ok(DemoResponse {
-                status: response.status().as_u16(),
-                body,
-            })
+            Ok((response.status().as_u16(), body))
         };
         let response = strowger_supervisor::blocking(exchange).await;
         response.map_err(|error| DemoClientError::Unreachable(self.address, error.to_string()))
     }
 
-    fn decode<T: DeserializeOwned>(&self, answer: &DemoResponse) -> Result<T, DemoClientError> {
+    fn decode<T: DeserializeOwned>(
+        &self,
+        (status, body): (u16, Vec<u8>),
+    ) -> Result<T, DemoClientError> {
         let strange = |why: String| DemoClientError::Strange(self.address, why);
-        if (200..300).contains(&answer.status) {
-            return serde_json::from_slice(&answer.body)
-                .map_err(|error| strange(error.to_string()));
+        if (200..300).contains(&status) {
+            return serde_json::from_slice(&body).map_err(|error| strange(error.to_string()));
         }
-        match serde_json::from_slice::<ErrorBody>(&answer.body) {
-            Ok(body) => Err(DemoClientError::Refused(answer.status, body.error)),
-            Err(_) => Err(strange(format!("status {}", answer.status))),
+        match serde_json::from_slice::<ErrorBody>(&body) {
+            Ok(body) => Err(DemoClientError::Refused(status, body.error)),
+            Err(_) => Err(strange(format!("status {status}"))),
         }
     }
 }

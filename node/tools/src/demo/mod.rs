@@ -221,7 +221,8 @@ async fn play(
         let free = phones
             .keys()
             .filter(|extension| !played.contains(*extension));
-        screen::print_instructions(folder, &sip, &site, free.map(String::as_str))?;
+        let guide = screen::guide_text(folder, &sip, &site, free.map(String::as_str));
+        screen::print(&guide)?;
         screen::run_console(folder, &exchange.urls()).await
     } else {
         watch(folder, nodes).await

@@ -91,15 +91,10 @@ impl Nodes {
 
     /// Numbers of the nodes that have ended since the last call.
     pub(super) fn take_exited(&mut self) -> Vec<u8> {
-        let mut gone = Vec::new();
-        self.children.retain_mut(|(number, child)| {
-            let ended = !matches!(child.try_wait(), Ok(None));
-            if ended {
-                gone.push(*number);
-            }
-            !ended
-        });
-        gone
+        let exited = self
+            .children
+            .extract_if(.., |(_, child)| !matches!(child.try_wait(), Ok(None)));
+        exited.map(|(number, _)| number).collect()
     }
 
     /// Ends every node named by a pid file: by SIGTERM, and after a while by SIGKILL.
@@ -233,10 +228,9 @@ fn last_words(path: &Path) -> String {
     let text = String::from_utf8_lossy(&text);
     let text = text.trim();
     let cut = text.len().saturating_sub(LAST_WORDS_MAX);
-    let start = (cut..=text.len()).find(|at| text.is_char_boundary(*at));
-    match start.and_then(|start| text.get(start..)) {
-        None | Some("") => "no output".to_owned(),
-        Some(words) => words.replace('\n', " | "),
+    match &text[text.ceil_char_boundary(cut)..] {
+        "" => "no output".to_owned(),
+        words => words.replace('\n', " | "),
     }
 }
 

@@ -53,7 +53,7 @@ async fn dismiss_rejected_email(api: &DemoClient) {
             if problem.address == MISSPELT_ADDRESS {
                 let path = ops::interaction_command(&problem.interaction).to_string();
                 let command = json!({ "type": "dismiss", "seq": problem.seq });
-                let _ = api.post::<Value>(&path, &command, REQUEST_TIMEOUT).await;
+                let _ = api.post::<Value>(&path, &command).await;
             }
         }
     }
@@ -73,13 +73,9 @@ async fn send_messages(api: &DemoClient) {
         .to_owned();
     let pdf = include_bytes!("../../../demo/order.pdf");
     for result in [
-        api.post::<Value>(
-            ops::interaction_send::OPERATION.path,
-            &email,
-            REQUEST_TIMEOUT,
-        )
-        .await,
-        api.upload::<Value>(&fax, pdf, REQUEST_TIMEOUT).await,
+        api.post::<Value>(ops::interaction_send::OPERATION.path, &email)
+            .await,
+        api.upload::<Value>(&fax, pdf).await,
     ] {
         if let Err(error) = result {
             tracing::debug!(%error, "cannot send a sample message");
@@ -117,8 +113,7 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
             json!({ "mac": "00005e005301", "extensions": ["1020"], "model": "yealink-t4x", "label": "Lobby" }),
         ),
     ] {
-        api.post::<Value>(operation.path, &body, REQUEST_TIMEOUT)
-            .await?;
+        api.post::<Value>(operation.path, &body).await?;
     }
     send_messages(api).await;
     loop {
@@ -130,15 +125,11 @@ async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
         if let Some(caller) = callers.iter().find(|one| one.from == town::BUSY_CALLER) {
             let command =
                 json!({ "id": "demo-callback", "type": "callback_take", "caller": caller.id });
-            api.post::<Value>(ops::command::OPERATION.path, &command, REQUEST_TIMEOUT)
+            api.post::<Value>(ops::command::OPERATION.path, &command)
                 .await?;
             let erasure = json!({ "number": town::ERASED_CALLER, "sure": true });
             return api
-                .post::<Value>(
-                    ops::customer_erase::OPERATION.path,
-                    &erasure,
-                    REQUEST_TIMEOUT,
-                )
+                .post::<Value>(ops::customer_erase::OPERATION.path, &erasure)
                 .await
                 .map(drop);
         }

@@ -49,20 +49,8 @@ pub(super) fn should_open_console(headless: bool) -> bool {
     false
 }
 
-/// Prints how to register a phone, and numbers to call.
-///
-/// # Errors
-/// As [`print`].
-pub(super) fn print_instructions<'a>(
-    folder: &DemoDir,
-    sip: &[SocketAddr],
-    site: &DemoSite,
-    free: impl Iterator<Item = &'a str>,
-) -> Result<(), OperatorError> {
-    print(&guide_text(folder, sip, site, free))
-}
-
-fn guide_text<'a>(
+/// Explains how to register a phone, and numbers to call.
+pub(super) fn guide_text<'a>(
     folder: &DemoDir,
     sip: &[SocketAddr],
     site: &DemoSite,

@@ -20,7 +20,6 @@ use strowger_site::{ParsedSite, files, read};
 use super::folder::{DemoDir, FILES, MARKER, write_atomic};
 use super::http::{DemoClient, DemoClientError};
 use super::{company, reviews};
-use crate::limits;
 
 /// The sample, with the CRM template for appliance makers and the standard reports.
 const SAMPLE: &str = concat!(
@@ -148,9 +147,8 @@ impl DemoSite {
             dry_run: false,
             base: None,
         };
-        let patience = limits::REQUEST_TIMEOUT;
         let change: SiteChange = api
-            .post(ops::site_apply::OPERATION.path, &upload, patience)
+            .post(ops::site_apply::OPERATION.path, &upload)
             .await
             .map_err(|error| self.refusal(error))?;
         let mut phones = folder.read_passwords()?;
@@ -214,13 +212,14 @@ impl DemoSite {
     }
 
     fn refusal(&self, error: DemoClientError) -> OperatorError {
-        let fault = match error {
+        let mut fault = match error {
             DemoClientError::Refused(_, problem) => refused(&problem),
             error => {
                 OperatorError::new(code::DEMO_SITE, error.to_string(), "check the nodes' logs")
             }
         };
-        at_unless_placed(fault, &self.file)
+        fault.place.get_or_insert_with(|| self.file.clone());
+        fault
     }
 }
 
@@ -231,13 +230,6 @@ fn refused(problem: &Problem) -> OperatorError {
     fault.place.clone_from(&problem.place);
     fault.exit = Exit::InvalidFile;
     fault
-}
-
-fn at_unless_placed(fault: OperatorError, place: &str) -> OperatorError {
-    if fault.place.is_some() {
-        return fault;
-    }
-    fault.at(place)
 }
 
 /// The path in the folder for a file of the site. `None` if it would be outside the folder, or

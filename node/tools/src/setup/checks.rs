@@ -26,19 +26,18 @@ enum Outcome {
 }
 
 struct Check {
-    name: &'static str,
     outcome: Outcome,
     detail: String,
 }
 
 impl Check {
-    fn new(name: &'static str, outcome: Outcome, detail: impl Into<String>) -> Self {
+    fn new(outcome: Outcome, detail: impl Into<String>) -> Self {
         let detail = detail.into();
-        Self {
-            name,
-            outcome,
-            detail,
-        }
+        Self { outcome, detail }
+    }
+
+    fn print(&self, name: &str) {
+        eprintln!("{name:<13} {self}");
     }
 }
 
@@ -49,7 +48,7 @@ impl fmt::Display for Check {
             Outcome::Warning => "warning",
             Outcome::Wrong => "failed",
         };
-        write!(out, "{:<13} {outcome:<8} {}", self.name, self.detail)
+        write!(out, "{outcome:<8} {}", self.detail)
     }
 }
 
@@ -66,15 +65,15 @@ pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Operator
     let address = address(own);
     let has_address = address.outcome == Outcome::Fine;
     let checks = [
-        address,
-        clock(),
-        ports(config),
-        rights(config, unit.as_deref(), owner),
-        files(unit.as_deref()),
-        disk(&config.data),
+        ("IP address", address),
+        ("clock", clock()),
+        ("ports", ports(config)),
+        ("capabilities", rights(config, unit.as_deref(), owner)),
+        ("open files", files(unit.as_deref())),
+        ("disk", disk(&config.data)),
     ];
-    for check in checks {
-        eprintln!("{check}");
+    for (name, check) in checks {
+        check.print(name);
     }
     if has_address {
         return Ok(());
@@ -89,7 +88,7 @@ pub fn warn_clock_offset(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
         let off = clock_offset::describe_offset(offset_ms);
         let detail = format!("{off} the cluster's clock; correct it before starting the node");
-        eprintln!("{}", Check::new("clock", Outcome::Wrong, detail));
+        Check::new(Outcome::Wrong, detail).print("clock");
     }
 }
 
@@ -98,19 +97,14 @@ pub fn is_local_address(own: IpAddr) -> bool {
 }
 
 fn address(own: IpAddr) -> Check {
-    const NAME: &str = "IP address";
     match UdpSocket::bind((own, 0)) {
-        Ok(_) => Check::new(NAME, Outcome::Fine, own.to_string()),
-        Err(_) => {
-            let detail = format!("{own} is not a local address");
-            Check::new(NAME, Outcome::Wrong, detail)
-        }
+        Ok(_) => Check::new(Outcome::Fine, own.to_string()),
+        Err(_) => Check::new(Outcome::Wrong, format!("{own} is not a local address")),
     }
 }
 
 /// The kernel knows whether its clock is synchronised, whatever program does that.
 fn clock() -> Check {
-    const NAME: &str = "clock";
     const ASK: [&str; 5] = [
         "5",
         "timedatectl",
@@ -121,15 +115,15 @@ fn clock() -> Check {
     let asked = Command::new("timeout").args(ASK).output().ok();
     let answer = asked.filter(|answer| answer.status.success());
     match answer.as_ref().map(|answer| answer.stdout.trim_ascii()) {
-        Some(b"yes") => Check::new(NAME, Outcome::Fine, "synchronised"),
+        Some(b"yes") => Check::new(Outcome::Fine, "synchronised"),
         Some(_) => {
             let detail = "not synchronised; install systemd-timesyncd or chrony";
-            Check::new(NAME, Outcome::Warning, detail)
+            Check::new(Outcome::Warning, detail)
         }
         None => {
             let detail =
                 "cannot determine the NTP status; a multi-node cluster needs synchronised clocks";
-            Check::new(NAME, Outcome::Warning, detail)
+            Check::new(Outcome::Warning, detail)
         }
     }
 }
@@ -137,7 +131,6 @@ fn clock() -> Check {
 /// Other programs must not have the ports. SIP is served on addresses that the machine does not
 /// have yet, so only a program that listens at all addresses is in the way there.
 fn ports(config: &NodeConfig) -> Check {
-    const NAME: &str = "ports";
     /// No program uses this address on its own.
     const ANY: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 255, 255, 254));
     let listen = &config.listen;
@@ -165,13 +158,13 @@ fn ports(config: &NodeConfig) -> Check {
     if taken.is_empty() {
         let (api, cluster, sip) = (listen.api, listen.cluster, listen.sip_udp);
         let detail = format!("{api}, {cluster} and {sip} are free");
-        return Check::new(NAME, Outcome::Fine, detail);
+        return Check::new(Outcome::Fine, detail);
     }
     let detail = format!(
         "another process is using {}; find it with `ss -lnptu`",
         taken.join(", ")
     );
-    Check::new(NAME, Outcome::Wrong, detail)
+    Check::new(Outcome::Wrong, detail)
 }
 
 fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
@@ -180,45 +173,38 @@ fn setting<'a>(unit: &'a str, name: &str) -> Option<&'a str> {
 }
 
 fn rights(config: &NodeConfig, unit: Option<&str>, owner: Option<Owner>) -> Check {
-    const NAME: &str = "capabilities";
     if let Some(given) = unit.and_then(|unit| setting(unit, "AmbientCapabilities")) {
-        return Check::new(NAME, Outcome::Fine, format!("the service has {given}"));
+        return Check::new(Outcome::Fine, format!("the service has {given}"));
     }
     let is_loopback = config.listen.address.is_loopback();
     if !is_loopback && owner.is_some_and(|owner| !owner.is_root()) {
         let detail = "the daemon's user has no capabilities, so service addresses cannot fail over; run it as \
          a service with AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_BPF";
-        return Check::new(NAME, Outcome::Warning, detail);
+        return Check::new(Outcome::Warning, detail);
     }
     if is_loopback || networks::can_move_addresses() {
-        return Check::new(NAME, Outcome::Fine, "service addresses can fail over");
+        return Check::new(Outcome::Fine, "service addresses can fail over");
     }
     let detail = "service addresses cannot fail over; run the daemon as root or as a service";
-    Check::new(NAME, Outcome::Warning, detail)
+    Check::new(Outcome::Warning, detail)
 }
 
 fn files(unit: Option<&str>) -> Check {
-    const NAME: &str = "open files";
     if let Some(limit) = unit.and_then(|unit| setting(unit, "LimitNOFILE")) {
-        return Check::new(
-            NAME,
-            Outcome::Fine,
-            format!("the service's limit is {limit}"),
-        );
+        return Check::new(Outcome::Fine, format!("the service's limit is {limit}"));
     }
     let hard = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
     if usize::try_from(hard).is_ok_and(|hard| hard < descriptors::FEW) {
         let detail = format!("only {hard}; see `ulimit -Hn`");
-        return Check::new(NAME, Outcome::Warning, detail);
+        return Check::new(Outcome::Warning, detail);
     }
-    Check::new(NAME, Outcome::Fine, hard.to_string())
+    Check::new(Outcome::Fine, hard.to_string())
 }
 
 fn disk(data: &Path) -> Check {
-    const NAME: &str = "disk";
     let there = data.ancestors().find(|folder| folder.exists());
     let Some(Ok(room)) = there.map(DiskSpace::measure) else {
-        return Check::new(NAME, Outcome::Warning, "cannot determine free space");
+        return Check::new(Outcome::Warning, "cannot determine free space");
     };
     let detail = format!("{} MB free for {}", room.free >> 20, data.display());
     let outcome = match room.classify(DiskStatus::Fine) {
@@ -226,7 +212,7 @@ fn disk(data: &Path) -> Check {
         DiskStatus::Low => Outcome::Warning,
         DiskStatus::Full => Outcome::Wrong,
     };
-    Check::new(NAME, outcome, detail)
+    Check::new(outcome, detail)
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, BootstrapSource, RawStore};
-use strowger_engine::ExchangeMachine;
 use strowger_model::command::Command;
 use strowger_model::command::codec::encode_command;
 use strowger_model::ports::{Machine, RowsRead};
@@ -13,8 +12,6 @@ use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::secrets::{SealKey, Vault};
-use strowger_state::NoopWakeSink;
-use strowger_state::SharedState;
 
 use super::postcard::{self, raft};
 use super::{
@@ -128,8 +125,8 @@ fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
 
 /// Loads the converted rows as the node will, and checks them. Returns the time of the last entry.
 fn check_state(rows: &dyn RowsRead, node: u64, data: &Path) -> Result<TimeMs, String> {
-    let state = SharedState::default();
-    ExchangeMachine::new(state.clone(), Box::new(NoopWakeSink)).restore(rows);
+    let (state, mut machine) = crate::offline_machine();
+    machine.restore(rows);
     let state = state.read();
     if state
         .nodes
