@@ -44,7 +44,6 @@ impl<'r> Attribution<'r> {
         self.handling_queues().next()
     }
 
-    /// All its queues.
     pub fn queues(self) -> impl Iterator<Item = &'r QueueName> {
         self.routed_queues().chain(self.campaign_queue)
     }

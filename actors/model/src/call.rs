@@ -613,7 +613,6 @@ impl CallRow {
         self.legs.first()
     }
 
-    /// Requests that the first leg be answered.
     pub fn answer_first_leg(&mut self) {
         if let Some(first) = self.legs.first_mut() {
             first.want = DesiredLegState::Answer;

@@ -329,7 +329,6 @@ pub enum Command {
     Shifts(Vec<crate::acd::shift::ShiftRow>),
     /// Starts outage mode, or replaces the outage with the same id.
     OutageStart(Box<OutageRow>),
-    /// Ends the outage with this id.
     OutageEnd(String),
     /// Changes the target or canary with this name.
     Target(TenantId, String, Box<TargetChange>),
@@ -446,7 +445,6 @@ pub struct AuthoredCommand {
     pub idempotency: Option<Box<KeyedStep>>,
 }
 
-/// Failed logins of one source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedLogins {
     pub source: IpAddr,
@@ -605,7 +603,6 @@ pub struct RegistrarReport {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteApply {
-    /// The validated site.
     pub site: Arc<Site>,
     /// Its text, kept for `site show`, `history` and `rollback`.
     pub text: String,

@@ -156,7 +156,6 @@ named_enum! {
     /// How a queue picks among the agents who could take a caller.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Strategy {
-        /// The agent idle longest.
         #[default]
         LongestIdle = "longest-idle",
         /// The agent whose last offer lies back furthest.
@@ -691,7 +690,6 @@ pub struct Site {
     /// Whether agents can see that a supervisor listens.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub listening: MonitoringVisibility,
-    /// Rules for all recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: Recordings,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -733,7 +731,6 @@ pub struct Site {
     /// Reports that the exchange writes by itself, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reports: BTreeMap<ReportName, ReportSpec>,
-    /// Saved SQL reports, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub saved_reports: BTreeMap<ReportName, SavedReportSpec>,
     /// The name and address lines of the company that issues statements.

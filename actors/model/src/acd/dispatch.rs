@@ -54,7 +54,6 @@ pub struct PoolPresence {
 }
 
 impl PoolPresence {
-    /// The agent's penalty in a pool.
     pub fn penalty_in(&self, pool: &AgentPool) -> u32 {
         self.overrides
             .penalties

@@ -17,7 +17,6 @@ pub enum HangupPrompt {
     RecordingNotice,
     /// The position, expected wait or options.
     Announcement,
-    /// The queue's advert.
     Advert,
     Music,
     Ringback,

@@ -96,7 +96,6 @@ pub struct LegQuality {
 /// The sound of a leg now, as the owner of its call tells it to the other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveQuality {
-    /// The leg as a whole, so far.
     pub so_far: LegQuality,
     /// Score of the last seconds, of the worse direction; 0 if not known.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

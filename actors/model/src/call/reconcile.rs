@@ -36,7 +36,6 @@ pub enum LegPhase {
     Gone,
 }
 
-/// The audio that a leg hears.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Audio {
     #[default]

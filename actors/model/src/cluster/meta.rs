@@ -27,7 +27,6 @@ pub struct MetaRow {
     pub clock: ClockRow,
     /// Index of the last applied entry.
     pub index: u64,
-    /// Feature level in force.
     #[default(FEATURE_LEVEL_FIRST)]
     pub feature_level: u32,
     /// Running hash over everything `apply` has written: equal on every node that has

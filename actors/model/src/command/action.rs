@@ -258,7 +258,6 @@ pub enum Action {
         call: CallId,
         /// The agent whose talk it was; `None` = somebody else writes.
         agent: Option<AgentId>,
-        /// The script.
         guide: String,
         /// The answers of the other party, from the first step of the script on.
         answers: Vec<String>,

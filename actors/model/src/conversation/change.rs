@@ -189,9 +189,7 @@ pub enum ConversationAction {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "ChatParticipant")]
 pub enum Participant {
-    /// An agent's inbox.
     Agent(AgentId),
-    /// The visitor of a chat.
     Visitor(InteractionId),
 }
 

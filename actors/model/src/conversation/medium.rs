@@ -14,13 +14,11 @@ named_enum! {
         /// Web chat.
         #[default]
         Chat = "chat",
-        /// SMS.
         Sms = "sms",
         /// A messenger behind the connector API.
         Connector = "connector",
         /// E-mail.
         Email = "email",
-        /// Fax.
         Fax = "fax",
     }
 }

@@ -247,7 +247,6 @@ impl MessageSender {
 }
 
 named_enum! {
-    /// The delivery status of a message.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "Status")]
     pub enum MessageStatus {

@@ -26,7 +26,6 @@ named_enum! {
         Reply = "reply",
         /// A reply was rejected or has bounced.
         Bounce = "bounce",
-        /// Its snooze has ended.
         Snooze = "snooze",
         /// It cannot stay pending, and is unanswered or has a draft.
         Timeout = "timeout",

@@ -35,7 +35,6 @@ named_enum! {
         Resolved = "resolved",
         /// The customer left before an agent accepted it.
         Abandoned = "abandoned",
-        /// By the idle timeout.
         Idle = "idle",
         /// It never needed an agent, like a notification or an opt-out.
         Automatic = "automatic",
@@ -63,7 +62,6 @@ pub enum ConversationPhase {
     Closed(TimeMs, CloseReason),
     /// Waiting for the other side, since this time.
     Pending(TimeMs),
-    /// Snoozed until this time.
     Snoozed(TimeMs),
 }
 
@@ -233,7 +231,6 @@ pub struct AccountRow {
     pub is_probing: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mail_import: Option<super::MailImport>,
-    /// Messages in the outbox.
     pub outbox: u64,
     /// When the first of them is due.
     pub next_due: Option<TimeMs>,

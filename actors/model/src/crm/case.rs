@@ -55,7 +55,6 @@ pub const OWN_FIELDS: [&str; 13] = [
 pub const NOBODY: &str = "nobody";
 
 named_enum! {
-    /// The state of a case.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum CaseState {
         /// Its owner has something to do.
@@ -63,7 +62,6 @@ named_enum! {
         Open = "open",
         /// Others have: the customer, or a supplier. Its dates stand all the same.
         Waiting = "waiting",
-        /// It is over.
         Closed = "closed",
     }
 }

@@ -73,7 +73,6 @@ pub enum ManualAction {
     ThirdParty,
     /// The source of a CRM sync.
     CrmSync,
-    /// An external CRM.
     ExternalCrm,
     /// Archive objects of recordings that were deleted earlier, and can no longer be attributed.
     ArchiveBacklog,

@@ -19,7 +19,6 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WrittenBy {
-    /// The exchange itself.
     #[default]
     Exchange,
     /// A person or program, by the name of the access token.

@@ -21,7 +21,6 @@ pub struct ImportRow {
     pub updated: u64,
     /// Customers who were like this already.
     pub unchanged: u64,
-    /// Rows refused.
     pub rejected: u64,
     pub began_at: TimeMs,
     /// When the last batch was committed.

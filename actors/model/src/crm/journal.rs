@@ -89,7 +89,6 @@ pub struct ReplacedVersion {
     pub number: u64,
     /// The hashes by which a reimport recognises unchanged cells.
     pub copied: ColumnHashes,
-    /// A customer's confirmed fields.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed: FieldConfirmations,
 }

@@ -98,7 +98,6 @@ pub fn id_of_name(key: &[u8]) -> Option<CustomerId> {
     id_after(key, zero + 1)
 }
 
-/// Beginning of a customer's timeline.
 pub fn timeline(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     ended(&[tenant.as_str(), customer.as_str()])
 }

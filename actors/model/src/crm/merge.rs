@@ -125,7 +125,6 @@ pub fn restore_merged_numbers(
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeFieldConflict {
     pub name: String,
-    /// The text that stays.
     pub stays: String,
     /// The text that goes. It is found in the history only.
     pub goes: String,

@@ -29,7 +29,6 @@ pub mod header {
     pub const UNCONFIRMED: &str = "unconfirmed";
 }
 
-/// The call stage of a fax.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaxCall {
     pub line: String,

@@ -44,7 +44,6 @@ impl Language {
         }
     }
 
-    /// The language of the prompt pack with this code.
     pub fn from_pack_code(code: &str) -> Option<Self> {
         match *code.as_bytes() {
             [first, second] => Some(Self::Pack([first, second, 0])),

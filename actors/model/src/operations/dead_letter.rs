@@ -12,7 +12,6 @@ pub const DEAD_LETTERS_MAX: usize = 10_000;
 /// A message and its receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Delivery {
-    /// A webhook event.
     Event {
         webhook: WebhookName,
         /// The client to which the webhook was limited.

@@ -48,7 +48,6 @@ pub struct EventRow {
 }
 
 impl EventRow {
-    /// The value of a text field.
     pub fn text(&self, field: &str) -> Option<&str> {
         match &self.fields.iter().find(|(name, _)| name == field)?.1 {
             Value::Text(text) => Some(text.as_str()),

@@ -20,7 +20,6 @@ use crate::voicemail::mailbox::VoicemailRow;
 pub const JOB_BATCH: usize = 200;
 /// The target of voicemail and fax e-mail.
 pub const MAIL_TARGET: &str = "mail";
-/// The target of deletions from the archive.
 pub const DELETIONS_TARGET: &str = "deletions";
 /// The error of a job that cannot be retried. Rules compare stored rows with this text.
 pub const EXPIRED: &str = "its content expired or was deleted before delivery";
@@ -41,7 +40,6 @@ strowger_types::named_enum! {
         Fax = "fax",
         /// Delivers a scheduled report.
         Report = "report",
-        /// Transcribes a recording.
         Transcription = "transcription",
         /// Uploads or deletes an archived recording.
         Archive = "archive",
@@ -53,7 +51,6 @@ strowger_types::named_enum! {
 }
 
 strowger_types::named_enum! {
-    /// The state of a job.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum JobState {
         /// Queued.

@@ -33,7 +33,6 @@ pub struct Panics {
     pub count: u32,
     /// The log index of the last one.
     pub index: u64,
-    /// Its time.
     pub at: TimeMs,
 }
 

@@ -43,7 +43,6 @@ impl Task {
     }
 }
 
-/// The key prefix of the week of `at`.
 pub fn week_prefix(at: TimeMs) -> [u8; 4] {
     u32::try_from(at.0 / ATTEMPT_WINDOW_MS)
         .unwrap_or(u32::MAX)

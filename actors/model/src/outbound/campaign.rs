@@ -71,7 +71,6 @@ pub struct ListScan {
     pub after: Option<CustomerId>,
     /// Customers looked at so far.
     pub looked_at: u64,
-    /// Tasks made.
     pub made: u64,
     /// The rule, as its text.
     pub rule: String,

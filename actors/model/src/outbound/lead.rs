@@ -105,7 +105,6 @@ pub fn id_hash(id: &str) -> u64 {
     )
 }
 
-/// The results by which leads can be recycled.
 pub fn recyclable_results() -> Vec<&'static str> {
     let dialled = DialResult::ALL.iter().map(|result| result.as_str());
     let closed = LeadClosure::ALL.iter().map(|closure| closure.as_str());

@@ -137,7 +137,6 @@ impl FeatureCode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Destination {
     Extension(Extension),
-    /// Into a queue.
     Queue {
         queue: QueueName,
         /// Prompt played once.

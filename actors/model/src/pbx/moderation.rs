@@ -14,7 +14,6 @@ pub const LOCK: &str = "*2";
 pub const REMOVE_LAST: &str = "*3";
 pub const MUTE_ALL: &str = "*5";
 
-/// A moderated conference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moderation {
     pub language: Language,

@@ -13,7 +13,6 @@ use crate::time::TimeMs;
 /// A phone that is checked, by the entry of the site file it belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PhoneName {
-    /// The phones of an extension.
     Extension(Extension),
     /// An agent's fixed device.
     Agent(AgentId),

@@ -23,7 +23,6 @@ pub struct SubscriptionRow {
     pub by: Extension,
     /// Our tag in the dialog with that phone.
     pub tag: String,
-    /// The extension that it watches.
     pub watched: Extension,
     /// The Event header of the phone; each report repeats it.
     pub event: String,
@@ -81,7 +80,6 @@ pub struct Subscribe {
     pub by: Extension,
     /// Our tag in the dialog.
     pub tag: String,
-    /// The extension that it wants to watch.
     pub watched: Extension,
     pub event: String,
     /// The service address it came to.

@@ -100,7 +100,6 @@ pub struct ReceivingAgent {
 /// A report to the phone that asked for a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransferReport {
-    /// Number of its request.
     pub request: u32,
     /// SIP status: 100 while phones ring, then the outcome.
     pub status: u16,

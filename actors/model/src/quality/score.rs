@@ -87,7 +87,6 @@ pub struct ScoreSum {
     pub reviews: u64,
     /// Their sum.
     pub permille: u64,
-    /// Those that passed.
     pub passed: u64,
     /// Those with a critical error.
     pub critical: u64,

@@ -14,7 +14,6 @@ pub enum RouteSource {
     Number(String),
     /// A queue's exit or overflow.
     Queue(QueueName),
-    /// An IVR menu.
     Menu(MenuName),
 }
 

@@ -27,17 +27,12 @@ named_enum! {
     /// Named after its section in the site file.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum NameKind {
-        /// A client.
         Client = "client",
         /// A team, which exists while it has members.
         Team = "team",
-        /// A queue.
         Queue = "queue",
-        /// A campaign.
         Campaign = "campaign",
-        /// An agent ID.
         Agent = "agent",
-        /// An extension number.
         Extension = "extension",
     }
 }

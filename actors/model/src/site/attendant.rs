@@ -31,9 +31,7 @@ named_enum! {
         /// The first or the last name.
         #[default]
         Both = "both",
-        /// The first name.
         First = "first",
-        /// The last name.
         Last = "last",
     }
 }

@@ -26,7 +26,6 @@ pub struct VariantSpec {
     /// Its name, under which results are counted.
     pub name: String,
     pub weight: u32,
-    /// The agent script.
     pub script: Option<String>,
     /// Shown to the agent, and available as `{offer}`.
     pub offer: Option<String>,

@@ -34,7 +34,6 @@ pub struct EmailSpec {
     /// The SMTP login, if it differs from `user`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub smtp_user: Option<String>,
-    /// SMTP has a password of its own.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_smtp_password: bool,
     /// The base URL of unsubscribe links, if not the `[web]` name.

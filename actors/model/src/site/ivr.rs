@@ -58,7 +58,6 @@ pub struct Prompt {
     pub sound: BlobId,
     /// The name of its file, or the text, as the site writes it.
     pub file: String,
-    /// The text, if it is one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub text: Option<TextSpec>,
 }
@@ -153,7 +152,6 @@ pub struct FlowSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FlowStep {
     Play(Prompt),
-    /// Asks for digits.
     Ask(CollectSpec),
     /// Leads on if a value is this one; otherwise the next step follows.
     When {

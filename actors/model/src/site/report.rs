@@ -55,7 +55,6 @@ pub struct SavedReportSpec {
 }
 
 named_enum! {
-    /// The chart of a saved report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportChart {
         /// No chart.
@@ -63,9 +62,7 @@ named_enum! {
         Table = "table",
         /// Grouped bars.
         Bar = "bar",
-        /// Stacked bars.
         Stacked = "stacked",
-        /// Lines.
         Line = "line",
     }
 }
@@ -110,14 +107,10 @@ named_enum! {
     /// The subjects of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportOf {
-        /// Queues.
         #[default]
         Queue = "queue",
-        /// Agents.
         Agent = "agent",
-        /// Teams.
         Team = "team",
-        /// Client companies.
         Client = "client",
         /// The whole tenant.
         Tenant = "tenant",
@@ -136,9 +129,7 @@ named_enum! {
     pub enum ReportBy {
         /// A quarter of an hour.
         Quarter = "quarter",
-        /// An hour.
         Hour = "hour",
-        /// A day.
         #[default]
         Day = "day",
         /// The whole period in one line.
@@ -161,7 +152,6 @@ named_enum! {
 }
 
 named_enum! {
-    /// The form of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportFormat {
         /// An Excel workbook.

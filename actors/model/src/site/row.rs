@@ -17,7 +17,6 @@ pub struct SiteRow {
     pub version: u64,
     pub applied_at: TimeMs,
     pub site: Arc<Site>,
-    /// Its text.
     pub text: String,
     /// Who has held its names.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

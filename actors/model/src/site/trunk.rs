@@ -104,7 +104,6 @@ named_enum! {
         /// As telephone events beside the audio (RFC 4733).
         #[default]
         Events = "events",
-        /// As INFO requests.
         Info = "info",
         /// As tones within the audio (ITU-T Q.23).
         Sound = "sound",

@@ -104,9 +104,7 @@ named_enum! {
         ShortAbandoned = "short_abandoned",
         /// Went on elsewhere by a rule.
         Overflowed = "overflowed",
-        /// Left with a callback.
         CallbackTaken = "callback_taken",
-        /// Lost with its node.
         NodeLost = "node_lost",
         /// Rang at an agent who did not answer.
         Missed = "missed",

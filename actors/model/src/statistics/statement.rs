@@ -56,9 +56,7 @@ named_enum! {
         ShortAbandoned = "short_abandoned",
         /// Went on elsewhere by a rule of the queue.
         Overflowed = "overflowed",
-        /// Left with a callback.
         CallbackTaken = "callback_taken",
-        /// Lost with a node.
         NodeLost = "node_lost",
         /// Came again after an answer that did not help.
         CalledAgain = "called_again",
@@ -74,7 +72,6 @@ named_enum! {
         Dialled = "dialled",
         /// An answered call of an agentless campaign.
         Agentless = "agentless",
-        /// Completed a campaign's survey.
         CompletedSurveys = "completed_surveys",
     }
 }

@@ -223,7 +223,6 @@ pub struct StatsCounters {
     pub short_abandoned: u64,
     /// Left for another destination by rule.
     pub overflowed: u64,
-    /// Left with a callback.
     pub callback_taken: u64,
     /// Lost while waiting because a node died.
     pub node_lost: u64,
@@ -624,7 +623,6 @@ pub fn interval_key(tenant: &TenantId, subject: &Subject, quarter: TimeMs) -> Ve
     key
 }
 
-/// The quarter of an interval's key.
 pub fn interval_quarter(key: &[u8]) -> Option<TimeMs> {
     let (_, quarter) = key.split_last_chunk::<8>()?;
     Some(TimeMs(u64::from_be_bytes(*quarter)))

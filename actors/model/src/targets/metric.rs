@@ -51,7 +51,6 @@ impl Metric {
         self.sample(&tally, formula, tally.departures())
     }
 
-    /// The value of a sample.
     pub fn measure(self, Sample { misses, size }: Sample) -> Measurement {
         let part = if self.has_ceiling() {
             misses

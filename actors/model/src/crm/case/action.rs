@@ -55,9 +55,7 @@ named_enum! {
         Waiting = "waiting",
         /// It went from waiting to open.
         Resumed = "resumed",
-        /// It was closed.
         Closed = "closed",
-        /// It was reopened.
         Reopened = "reopened",
         /// Its deadline is near.
         Reminder = "reminder",
@@ -67,7 +65,6 @@ named_enum! {
         Overdue = "overdue",
         /// An appointment was booked or rescheduled.
         Booked = "appointment_booked",
-        /// The appointment was cancelled.
         Cancelled = "appointment_cancelled",
         /// The appointment is near.
         AppointmentReminder = "appointment_reminder",
@@ -81,7 +78,6 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaseEffect {
     Assign(CaseOwner),
-    /// Moves it to this step.
     Step(String),
     /// Changes its state, but never reopens it.
     State(CaseState),
@@ -89,7 +85,6 @@ pub enum CaseEffect {
     Message(AccountId),
     /// Adds a campaign task.
     Task(CampaignName),
-    /// Queries a lookup.
     Lookup(LookUpName),
     Webhook(WebhookName),
 }

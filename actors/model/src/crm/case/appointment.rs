@@ -52,7 +52,6 @@ pub struct StationSpec {
 }
 
 named_enum! {
-    /// The state of an appointment.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum AppointmentState {
         /// It holds a place in its slot.
@@ -66,7 +65,6 @@ named_enum! {
     }
 }
 
-/// A booking.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appointment {
     /// The station, which may have left the site since.
@@ -144,7 +142,6 @@ impl Case {
         self.appointments.last()
     }
 
-    /// Its booked appointment.
     pub fn booking(&self) -> Option<&Appointment> {
         self.appointment().filter(|one| one.is_booked())
     }

@@ -15,12 +15,10 @@ named_enum! {
     /// The thing by which cases are counted.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum CountBy {
-        /// Their kind.
         #[default]
         Kind = "kind",
         /// The product that they name.
         Product = "product",
-        /// Their owner.
         Owner = "owner",
         /// The client company for which they are.
         Client = "client",

@@ -80,7 +80,6 @@ impl fmt::Display for CompareOp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct InList {
     pub value: ExprNode,
-    /// True for `not in`.
     pub is_not: bool,
     pub list: Vec<ExprNode>,
 }

@@ -70,7 +70,6 @@ pub trait FormulaSchema {
     fn kinds(&self) -> Vec<String>;
 }
 
-/// The type of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Type {
     YesNo,

@@ -109,7 +109,6 @@ pub struct SegmentationBatch {
     pub until: Option<CustomerId>,
     /// The log index up to which everything was seen.
     pub seen: u64,
-    /// Customers looked at.
     pub looked: u64,
     /// Those whose standing has changed or is not counted yet, at most [`limits::SORTED_AT_ONCE`].
     pub changes: Vec<SegmentedCustomer>,

@@ -38,7 +38,6 @@ pub enum RecordResult {
     Kept(RecordingId),
     /// The caller has said nothing.
     Nothing,
-    /// There is no room for it.
     NoRoom,
 }
 
