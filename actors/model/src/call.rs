@@ -24,6 +24,7 @@ pub mod stages;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 pub use self::caller::{Caller, PresentedCallerId};
@@ -97,108 +98,49 @@ pub struct Cause {
 }
 
 impl Cause {
-    pub const NORMAL: Self = Self {
-        status: 200,
-        q850: 16,
-    };
+    pub const NORMAL: Self = Self::new(200, 16);
     /// Cancelled before the answer.
-    pub const CANCELLED: Self = Self {
-        status: 487,
-        q850: 16,
-    };
+    pub const CANCELLED: Self = Self::new(487, 16);
     /// Another phone of the same party answered (RFC 3326: cause 200 of SIP).
-    pub const ELSEWHERE: Self = Self {
-        status: 487,
-        q850: 26,
-    };
-    pub const BUSY: Self = Self {
-        status: 486,
-        q850: 17,
-    };
-    pub const NO_ANSWER: Self = Self {
-        status: 480,
-        q850: 19,
-    };
+    pub const ELSEWHERE: Self = Self::new(487, 26);
+    pub const BUSY: Self = Self::new(486, 17);
+    pub const NO_ANSWER: Self = Self::new(480, 19);
     /// The far end has not answered our last request, so it may still count the leg as live (Q.850:
     /// no user responding).
-    pub const SILENCE: Self = Self {
-        status: 408,
-        q850: 18,
-    };
-    pub const NOT_REGISTERED: Self = Self {
-        status: 480,
-        q850: 20,
-    };
+    pub const SILENCE: Self = Self::new(408, 18);
+    pub const NOT_REGISTERED: Self = Self::new(480, 20);
     /// Unallocated number.
-    pub const UNKNOWN_NUMBER: Self = Self {
-        status: 404,
-        q850: 1,
-    };
+    pub const UNKNOWN_NUMBER: Self = Self::new(404, 1);
     /// The number is at the far end of the trunk over which the call came (Q.850: no route to
     /// destination).
-    pub const NOT_HERE: Self = Self {
-        status: 404,
-        q850: 3,
-    };
+    pub const NOT_HERE: Self = Self::new(404, 3);
     /// The caller may not reach this number.
-    pub const FORBIDDEN: Self = Self {
-        status: 403,
-        q850: 21,
-    };
+    pub const FORBIDDEN: Self = Self::new(403, 21);
     /// A changed site no longer has the queue or callback that the caller waited for.
-    pub const REMOVED: Self = Self {
-        status: 480,
-        q850: 31,
-    };
+    pub const REMOVED: Self = Self::new(480, 31);
     /// The hours are closed, and the caller was told so (Q.850: call rejected).
-    pub const CLOSED: Self = Self {
-        status: 480,
-        q850: 21,
-    };
+    pub const CLOSED: Self = Self::new(480, 21);
     /// No such SIP dialog, or not any more.
-    pub const NO_DIALOG: Self = Self {
-        status: 481,
-        q850: 41,
-    };
+    pub const NO_DIALOG: Self = Self::new(481, 41);
     /// This party has to use encrypted signalling, and its call is in the clear (Q.850: bearer
     /// capability not authorized).
-    pub const NOT_SECURE: Self = Self {
-        status: 403,
-        q850: 57,
-    };
-    pub const NO_CODEC: Self = Self {
-        status: 488,
-        q850: 65,
-    };
+    pub const NOT_SECURE: Self = Self::new(403, 57);
+    pub const NO_CODEC: Self = Self::new(488, 65);
     /// No circuit or port free.
-    pub const CONGESTION: Self = Self {
-        status: 503,
-        q850: 34,
-    };
+    pub const CONGESTION: Self = Self::new(503, 34);
     /// The extension has as many calls over trunks as it may (Q.850: facility rejected).
-    pub const CALLS_OUT: Self = Self {
-        status: 403,
-        q850: 29,
-    };
+    pub const CALLS_OUT: Self = Self::new(403, 29);
     /// The extension has as many live calls as it may (Q.850: resource unavailable).
-    pub const CROWDED: Self = Self {
-        status: 403,
-        q850: 47,
-    };
+    pub const CROWDED: Self = Self::new(403, 47);
     /// An emergency call took the channel (Q.850: preemption).
-    pub const PREEMPTED: Self = Self {
-        status: 503,
-        q850: 8,
-    };
-    pub const FAILURE: Self = Self {
-        status: 503,
-        q850: 41,
-    };
+    pub const PREEMPTED: Self = Self::new(503, 8);
+    pub const FAILURE: Self = Self::new(503, 41);
     /// The node that owned the call died.
-    pub const NODE_LOST: Self = Self {
-        status: 503,
-        q850: 41,
-    };
+    pub const NODE_LOST: Self = Self::new(503, 41);
+
+    pub(crate) const fn new(status: u16, q850: u16) -> Self {
+        Self { status, q850 }
+    }
 
     /// The cause for a SIP status, by the mapping of RFC 3398 §8.2.
     pub fn from_status(status: u16) -> Self {
@@ -257,14 +199,17 @@ pub enum ObservedLegState {
     Ended,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegRow {
     /// Its id; our tags, Call-IDs and branches are derived from it.
     pub id: LegId,
+    #[default(LegRole::Caller)]
     pub role: LegRole,
     /// Where it was sent; `None` for the caller's leg.
     pub target: Option<LegTarget>,
+    #[default(DesiredLegState::Alert)]
     pub want: DesiredLegState,
+    #[default(ObservedLegState::Fresh)]
     pub seen: ObservedLegState,
     pub sip_call_id: String,
     /// Contact URI of the far end, once known.
@@ -355,36 +300,8 @@ impl LegRow {
         Self {
             id,
             role,
-            target: None,
-            want: DesiredLegState::Alert,
-            seen: ObservedLegState::Fresh,
-            sip_call_id: String::new(),
-            remote: None,
-            codec: None,
-            held: false,
             started_at,
-            answered_at: None,
-            ended_at: None,
-            cause: None,
-            late: false,
-            checkpoint: None,
-            forwarded: None,
-            other_than: None,
-            epochs: 0,
-            address: None,
-            hidden: false,
-            was_served: false,
-            quality: None,
-            held_here: false,
-            answers: false,
-            after: None,
-            media: MediaKind::default(),
-            is_secure: false,
-            external: None,
-            record: None,
-            is_unsent: false,
-            recovery_until: None,
-            invite_epoch: None,
+            ..Self::default()
         }
     }
 
@@ -426,11 +343,12 @@ pub enum ConfirmationTone {
     Refused,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRow {
     pub id: CallId,
     pub tenant: TenantId,
     /// Service address it is anchored on.
+    #[default(IpAddr::from([0; 4]))]
     pub address: IpAddr,
     /// Epoch of that address when the owner got the call.
     pub address_epoch: u32,
@@ -459,6 +377,7 @@ pub struct CallRow {
     pub attempt: u32,
     /// When it arrived.
     pub started_at: TimeMs,
+    #[default(Stage::Clearing)]
     pub stage: Stage,
     /// Its legs; the first is that of the caller, or of the party that was passed on.
     pub legs: Vec<LegRow>,
@@ -797,10 +716,7 @@ impl CallRow {
 
 impl Cause {
     /// The call reached the maximum duration (Q.850: recovery on timer expiry).
-    pub const MAX_DURATION: Self = Self {
-        status: 200,
-        q850: 102,
-    };
+    pub const MAX_DURATION: Self = Self::new(200, 102);
 }
 
 impl CallRow {

@@ -14,6 +14,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 pub use self::action::{Action, Dial, LegAction, RecordingChange, VoicemailChange};
 pub use self::import::{ImportBatch, SyncUpdate};
@@ -620,10 +621,11 @@ pub struct SiteApply {
     pub times: Vec<OpenTimes>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallArrived {
     pub tenant: TenantId,
     /// Service address the INVITE came to.
+    #[default(IpAddr::from([0; 4]))]
     pub address: IpAddr,
     /// The node that admitted it; refused unless it holds `address`.
     pub node: NodeId,
@@ -684,17 +686,7 @@ impl CallArrived {
             epoch,
             from,
             to,
-            sip_call_id: String::new(),
-            remote: None,
-            called: None,
-            checkpoint: None,
-            replaces: None,
-            known_as: Vec::new(),
-            data: Default::default(),
-            is_stranger: false,
-            source: None,
-            ack: Default::default(),
-            received_at: None,
+            ..Self::default()
         }
     }
 }

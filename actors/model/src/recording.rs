@@ -125,7 +125,7 @@ pub struct Review {
     pub at: TimeMs,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingRow {
     /// Its id; also its place in the list, since ids rise with the log.
     pub id: RecordingId,
@@ -206,24 +206,8 @@ impl RecordingRow {
             id,
             call,
             tenant,
-            from: String::new(),
-            to: String::new(),
-            queue: None,
-            queues: BTreeSet::new(),
-            campaign_queue: None,
-            agents: BTreeSet::new(),
             began_at,
-            ended_at: None,
-            is_held: false,
-            review: None,
-            key: Vec::new(),
-            copies: BTreeSet::new(),
-            samples: 0,
-            is_message: false,
-            answers: None,
-            client: None,
-            archive: None,
-            training: None,
+            ..Self::default()
         }
     }
 

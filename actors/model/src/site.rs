@@ -355,7 +355,6 @@ pub struct QueueSpec {
     #[default(600_000)]
     pub age_max_ms: u64,
     /// The skills an agent must have.
-    #[default(SkillRule::Anyone)]
     pub skills: SkillRule,
     /// Lets more agents serve as the wait grows, earliest step first.
     pub relax: Vec<RelaxStep>,
@@ -573,7 +572,6 @@ named_enum! {
 /// A validated site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Site {
-    #[default(TenantId::from(""))]
     pub tenant: TenantId,
     /// SIP domain.
     pub domain: String,

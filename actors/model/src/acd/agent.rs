@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::acd::membership::QueueMembership;
 use crate::conversation::Inbox;
@@ -37,7 +38,7 @@ pub enum ManualWrapUp {
     Active,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentRow {
     pub tenant: TenantId,
     /// The id in the site file.
@@ -47,6 +48,7 @@ pub struct AgentRow {
     pub signed_in: bool,
     /// Reason of the pause.
     pub paused: Option<String>,
+    #[default(AgentActivity::Idle)]
     pub activity: AgentActivity,
     /// Until then the agent gets no offers, because the phone failed.
     pub unreachable_until: Option<TimeMs>,
@@ -55,6 +57,7 @@ pub struct AgentRow {
     /// When the state shown last changed.
     pub since: TimeMs,
     /// The state shown last, to notice a change.
+    #[default(AgentState::SignedOut)]
     pub shown: AgentState,
     /// Up to here the agent's time is counted in the figures.
     pub counted_to: TimeMs,
@@ -175,36 +178,10 @@ impl AgentRow {
         Self {
             tenant,
             id,
-            extension: None,
-            signed_in: false,
-            paused: None,
-            activity: AgentActivity::Idle,
-            unreachable_until: None,
             idle_since: now,
             since: now,
-            shown: AgentState::SignedOut,
             counted_to: now,
-            serving: None,
-            calls: 0,
-            talk_ms: 0,
-            missed: 0,
-            last_offer: 0,
-            pause_until: None,
-            overdue: false,
-            productive: false,
-            at_work_since: None,
-            at_work_ms: 0,
-            times: [0; AgentState::ALL.len()],
-            unproductive_ms: 0,
-            seated_by_other: false,
-            answers_promptly: false,
-            manual_wrap_up: None,
-            hot_desk: None,
-            workplace: DesktopSession::default(),
-            counted_pause: None,
-            loans: BTreeMap::new(),
-            memberships: BTreeMap::new(),
-            inbox: Inbox::default(),
+            ..Self::default()
         }
     }
 

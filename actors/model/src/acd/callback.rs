@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::saved_position::redial_number;
 use super::waiting_line::WaitingLine;
@@ -67,7 +68,7 @@ impl CallbackState {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallbackRow {
     /// The call in which the caller asked for it. Its id names the callback.
     pub id: CallId,
@@ -93,6 +94,7 @@ pub struct CallbackRow {
     /// Agents who did not take it when they were rung first. The list begins anew with each
     /// attempt.
     pub passed_over: Vec<SkippedAgent>,
+    #[default(CallbackState::Waiting)]
     pub state: CallbackState,
     /// The message that the customer has left in the mailbox of the queue. The agent hears it first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -144,19 +146,8 @@ impl CallbackRow {
             to,
             order: id.0,
             since: taken_at,
-            priority: 0,
-            step: 0,
-            customer: None,
             taken_at,
-            attempts: 0,
-            passed_over: Vec::new(),
-            state: CallbackState::Waiting,
-            message: None,
-            came_in: None,
-            has_talked: false,
-            data: Default::default(),
-            from_outage: false,
-            refunds: Default::default(),
+            ..Self::default()
         }
     }
 

@@ -40,10 +40,7 @@ impl CallRow {
 
 impl Cause {
     /// The extension has as many calls in queues as it may (Q.850: service or option not available).
-    pub const QUEUED: Self = Self {
-        status: 403,
-        q850: 63,
-    };
+    pub const QUEUED: Self = Self::new(403, 63);
 }
 
 impl CallRow {

@@ -23,7 +23,7 @@ pub type PoolId = usize;
 
 /// The callers of one queue who have passed the same steps of its rule, and the agents
 /// who may serve them.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct AgentPool {
     pub queue: Of<QueueName>,
     /// Steps of the queue's rule passed.
@@ -212,12 +212,7 @@ impl Dispatch {
                     queue: queue.clone(),
                     step,
                     strategy: spec.strategy,
-                    members: BTreeSet::new(),
-                    unfit: BTreeSet::new(),
-                    working: BTreeSet::new(),
-                    ready: BTreeSet::new(),
-                    arrivals: BTreeMap::new(),
-                    ranked: BTreeSet::new(),
+                    ..AgentPool::default()
                 };
                 for (&id, &agent) in &candidates {
                     let is_lent = loans.contains(&(id, name));

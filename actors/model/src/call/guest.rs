@@ -35,16 +35,10 @@ pub enum AckProof {
 impl Cause {
     /// Nothing has come from a caller who has proved nothing, and no agent was left over (Q.850: recovery on timer
     /// expiry).
-    pub const UNHEARD: Self = Self {
-        status: 480,
-        q850: 102,
-    };
+    pub const UNHEARD: Self = Self::new(480, 102);
     /// The source of a caller who has proved nothing has as many live calls as it may (Q.850: resource
     /// unavailable).
-    pub const STRANGERS: Self = Self {
-        status: 503,
-        q850: 47,
-    };
+    pub const STRANGERS: Self = Self::new(503, 47);
 }
 
 impl CallRow {

@@ -25,7 +25,7 @@ pub struct SkippedAgent {
 }
 
 /// A call's stay in a queue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Visit")]
 pub struct QueueEntry {
     pub queue: QueueName,
@@ -80,20 +80,7 @@ impl QueueEntry {
             order,
             entered_at,
             since,
-            priority: 0,
-            step: 0,
-            preferred: None,
-            meant_until: None,
-            offers: Vec::new(),
-            passed_over: Vec::new(),
-            music: None,
-            advert: None,
-            adverts: 0,
-            expected_ms: None,
-            forwarded_by: Vec::new(),
-            put_back: 0,
-            is_rescue: false,
-            route_until: None,
+            ..Self::default()
         }
     }
 

@@ -57,7 +57,17 @@ struct Current<'a> {
     forwarded_by: Vec<Extension>,
 }
 
-impl Current<'_> {
+impl<'a> Current<'a> {
+    fn new(kind: SegmentKind, party: &'a LegRole, with: Option<&'a LegRole>) -> Self {
+        Self {
+            kind,
+            party,
+            with,
+            queue: None,
+            forwarded_by: Vec::new(),
+        }
+    }
+
     fn is(&self, segment: &Segment) -> bool {
         segment.to.is_none()
             && self.kind == segment.kind
@@ -141,13 +151,7 @@ impl CallRow {
             });
         }
         if let Some(party) = caller.filter(|_| self.parked_slot().is_some()) {
-            current.push(Current {
-                kind: SegmentKind::Park,
-                party,
-                with: None,
-                queue: None,
-                forwarded_by: Vec::new(),
-            });
+            current.push(Current::new(SegmentKind::Park, party, None));
         }
         if let Some((party, with)) = self.both_talking() {
             let holder = if with.held && !party.held {
@@ -157,17 +161,12 @@ impl CallRow {
             };
             let other = if holder.id == party.id { with } else { party };
             let is_held = party.held || with.held;
-            current.push(Current {
-                kind: if is_held {
-                    SegmentKind::Hold
-                } else {
-                    SegmentKind::Talk
-                },
-                party: &holder.role,
-                with: Some(&other.role),
-                queue: None,
-                forwarded_by: Vec::new(),
-            });
+            let kind = if is_held {
+                SegmentKind::Hold
+            } else {
+                SegmentKind::Talk
+            };
+            current.push(Current::new(kind, &holder.role, Some(&other.role)));
         }
         if self.is_multiparty() {
             // Two phones of one extension are one party here.
@@ -177,26 +176,18 @@ impl CallRow {
                     roles.push(&leg.role);
                 }
             }
-            current.extend(roles.into_iter().map(|party| Current {
-                kind: SegmentKind::Conference,
-                party,
-                with: None,
-                queue: None,
-                forwarded_by: Vec::new(),
-            }));
+            current.extend(
+                roles
+                    .into_iter()
+                    .map(|party| Current::new(SegmentKind::Conference, party, None)),
+            );
         }
         let asks = self.consulting_leg().and_then(|leg| self.leg(leg));
         if let Some(asks) = asks {
             let asked = self.consult_peer(asks.id).map(|leg| &leg.role);
             let parts = [(SegmentKind::Hold, caller), (SegmentKind::Consult, asked)];
             let parts = parts.into_iter().filter(|(_, with)| with.is_some());
-            current.extend(parts.map(|(kind, with)| Current {
-                kind,
-                party: &asks.role,
-                with,
-                queue: None,
-                forwarded_by: Vec::new(),
-            }));
+            current.extend(parts.map(|(kind, with)| Current::new(kind, &asks.role, with)));
         }
         // A party that asks is the one for which phones ring.
         let rung_for = asks.map(|leg| &leg.role).or(caller);

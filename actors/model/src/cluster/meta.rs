@@ -20,7 +20,6 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MetaRow {
     /// Log time.
-    #[default(TimeMs(0))]
     pub now: TimeMs,
     /// The steps of the date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -42,7 +41,6 @@ pub struct MetaRow {
     /// When the last of the calls ended whose records were deleted by their age; 0 = none was. Sums over
     /// records from before say less than there was.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    #[default(TimeMs(0))]
     pub records_deleted_to: TimeMs,
     /// Somebody has saved the key that opens the backups of this exchange.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

@@ -299,7 +299,7 @@ pub enum Action {
 }
 
 /// A call that is to begin for an extension.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dial {
     /// The extension that is to call. For a customer-first call, it may be a number of the site.
     pub extension: Extension,
@@ -326,12 +326,7 @@ impl Dial {
         Self {
             extension,
             to,
-            called: None,
-            auto_answer: false,
-            plays: None,
-            says: None,
-            data: Default::default(),
-            options: DialOptions::default(),
+            ..Self::default()
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::outbound::task::NewTask;
 use crate::time::TimeMs;
 
 /// Leads for a list, which is created if necessary.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadBatch {
     pub campaign: CampaignName,
     pub list: String,
@@ -30,11 +30,8 @@ impl LeadBatch {
         Self {
             campaign,
             list: list.to_owned(),
-            settings: ListSettings::default(),
-            columns: Vec::new(),
             leads,
-            recycle: false,
-            dnc_list: None,
+            ..Self::default()
         }
     }
 }

@@ -73,9 +73,3 @@ impl AccountId {
         self.as_str().split_once(':').map_or("", |(_, name)| name)
     }
 }
-
-impl Default for AccountId {
-    fn default() -> Self {
-        Self::from("")
-    }
-}

@@ -341,7 +341,7 @@ pub enum CaseChange {
 }
 
 /// A case that is to be opened. What is absent comes from its kind, or from the call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCase {
     pub kind: KindName,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -407,20 +407,7 @@ impl NewCase {
     pub fn new(kind: KindName) -> Self {
         Self {
             kind,
-            subject: String::new(),
-            fields: BTreeMap::new(),
-            customer: None,
-            client: None,
-            number: None,
-            owner: None,
-            due: None,
-            call_back: None,
-            note: String::new(),
-            call: None,
-            agent: None,
-            skip_actions: false,
-            external_id: None,
-            progress: None,
+            ..Self::default()
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::ids::{KindName, TenantId};
 use crate::time::TimeMs;
 
 /// The open cases of a kind; there is no row for a kind without any.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseSumRow {
     pub tenant: TenantId,
     pub kind: KindName,
@@ -28,10 +28,7 @@ impl CaseSumRow {
         Self {
             tenant,
             kind,
-            open: 0,
-            overdue: 0,
-            first_due: None,
-            look_at: None,
+            ..Self::default()
         }
     }
 }

@@ -210,9 +210,7 @@ impl FieldSpec {
             name: name.to_owned(),
             title: title.to_owned(),
             form,
-            key: false,
-            ask: String::new(),
-            confirm_days: None,
+            ..Self::default()
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportRow {
     pub tenant: TenantId,
     /// Chosen by the program that imports; the same file has the same id.
@@ -46,18 +46,9 @@ impl ImportRow {
         Self {
             tenant,
             id,
-            next: 0,
-            created: 0,
-            updated: 0,
-            unchanged: 0,
-            rejected: 0,
             began_at: now,
             updated_at: now,
-            ended_at: None,
-            mark: String::new(),
-            failures: 0,
-            failure: String::new(),
-            run: None,
+            ..Self::default()
         }
     }
 

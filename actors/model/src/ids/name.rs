@@ -14,7 +14,7 @@ use serde::{Serialize, Serializer, de};
 const HEAD_BYTES: usize = size_of::<u64>();
 
 /// A text that is cheap to clone and to compare.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Name {
     /// The first bytes of the text, the first one highest, filled up with zeros.
     head: u64,

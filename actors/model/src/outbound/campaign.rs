@@ -76,7 +76,7 @@ pub struct ListScan {
     pub rule: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CampaignRow {
     pub tenant: TenantId,
     pub name: CampaignName,
@@ -120,18 +120,7 @@ impl CampaignRow {
         Self {
             tenant,
             name,
-            is_paused: false,
-            is_blended: false,
-            credit: 0,
-            dialer: DialerState::default(),
-            counts: TaskCounts::default(),
-            day: 0,
-            calls: 0,
-            round: None,
-            responses: ResponseCounts::default(),
-            throttle: Throttle::default(),
-            hold: None,
-            cap_release: None,
+            ..Self::default()
         }
     }
 

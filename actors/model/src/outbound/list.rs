@@ -21,7 +21,7 @@ pub const DEFAULT_LIST: &str = "default";
 
 pub type ListKey = (TenantId, CampaignName, ListId);
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadList {
     pub id: ListId,
     pub tenant: TenantId,
@@ -139,20 +139,9 @@ impl LeadList {
             tenant,
             campaign,
             name,
-            priority: 0,
-            is_paused: false,
-            expires_at: None,
             created_at: now,
             changed_at: now,
-            revision: 0,
-            columns: Vec::new(),
-            counts: ListCounts::default(),
-            lanes: Vec::new(),
-            sweep: None,
-            recycled: 0,
-            not_recycled: 0,
-            shared: ListCounts::default(),
-            needs_reassign: false,
+            ..Self::default()
         }
     }
 

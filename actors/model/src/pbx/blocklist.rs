@@ -14,10 +14,7 @@ pub const ANONYMOUS: &str = "anonymous";
 
 impl Cause {
     /// The caller is on the blocklist (Q.850: incoming calls barred). After a 6xx, carriers try no other route.
-    pub const BLOCKED: Self = Self {
-        status: 603,
-        q850: 54,
-    };
+    pub const BLOCKED: Self = Self::new(603, 54);
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

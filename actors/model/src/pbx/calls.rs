@@ -11,26 +11,14 @@ pub fn is_ringing_leg(leg: &LegRow) -> bool {
 
 impl Cause {
     /// A phone sent the call on to a number that leads nowhere (Q.850: unallocated number).
-    pub const NOT_FORWARDED: Self = Self {
-        status: 480,
-        q850: 1,
-    };
+    pub const NOT_FORWARDED: Self = Self::new(480, 1);
 
     /// No call rings or is parked there (Q.850: no call suspended).
-    pub const NOTHING_THERE: Self = Self {
-        status: 480,
-        q850: 85,
-    };
+    pub const NOTHING_THERE: Self = Self::new(480, 85);
     /// Another call is parked there (Q.850: call identity in use).
-    pub const PLACE_TAKEN: Self = Self {
-        status: 486,
-        q850: 84,
-    };
+    pub const PLACE_TAKEN: Self = Self::new(486, 84);
     /// The party that parks has as many others parked as it may (Q.850: resource unavailable).
-    pub const MANY_PARKED: Self = Self {
-        status: 486,
-        q850: 47,
-    };
+    pub const MANY_PARKED: Self = Self::new(486, 47);
 }
 
 impl CallRow {

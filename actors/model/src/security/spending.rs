@@ -140,25 +140,13 @@ impl Limit {
 impl Cause {
     /// Nothing is left of what the extension, client company or trunk may spend on calls (Q.850: requested
     /// facility not subscribed).
-    pub const LIMIT: Self = Self {
-        status: 403,
-        q850: 50,
-    };
+    pub const LIMIT: Self = Self::new(403, 50);
     /// The number is closed for the caller (Q.850: outgoing calls barred).
-    pub const NUMBER_CLOSED: Self = Self {
-        status: 403,
-        q850: 52,
-    };
+    pub const NUMBER_CLOSED: Self = Self::new(403, 52);
     /// The caller may not call outside at this time (Q.850: bearer capability not presently available).
-    pub const HOURS_CLOSED: Self = Self {
-        status: 403,
-        q850: 58,
-    };
+    pub const HOURS_CLOSED: Self = Self::new(403, 58);
     /// A talk ends because no further minute may begin.
-    pub const SPENT: Self = Self {
-        status: 200,
-        q850: 50,
-    };
+    pub const SPENT: Self = Self::new(200, 50);
 }
 
 /// Minutes and money of a day or month.

@@ -44,7 +44,7 @@ impl UsageAnomaly {
 }
 
 /// How an extension used the trunks lately.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageRow {
     pub tenant: TenantId,
     pub extension: Extension,
@@ -83,16 +83,7 @@ impl UsageRow {
             tenant,
             extension,
             since: now,
-            calls: 0,
-            refused: 0,
-            new_countries: 0,
-            countries: Vec::new(),
-            unusual: None,
-            crowded: 0,
-            cleared: 0,
-            wrong_pins: 0,
-            emergency_at: None,
-            emergencies: 0,
+            ..Self::default()
         }
     }
 

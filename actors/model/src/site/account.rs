@@ -6,7 +6,7 @@ use super::AgentSpec;
 use crate::conversation::Medium;
 use crate::ids::{HoursName, QueueName};
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountSpec {
     pub queue: QueueName,
     /// The URLs of its servers. Its secret and credential are bound to them.
@@ -67,24 +67,13 @@ impl AccountSpec {
             Medium::Email | Medium::Fax => [120, 14_400, 14_400, 3_600, 2_592_000],
         };
         Self {
-            queue: QueueName::from(""),
-            endpoint: String::new(),
-            has_secret: false,
-            email: super::EmailSpec::default(),
-            sms: super::SmsSpec::default(),
-            connector: super::ConnectorSpec::default(),
-            hours: None,
             interruptible: medium != Medium::Chat,
-            auto_accept: false,
-            chat: super::ChatSpec::default(),
             accept_ms: accept_s * 1_000,
             sl_ms: sl_s * 1_000,
             reply_ms: reply_s * 1_000,
             idle_ms: idle_s * 1_000,
-            pending_ms: None,
-            assign_ms: None,
             reopen_ms: reopen_s * 1_000,
-            survey: None,
+            ..Self::default()
         }
     }
 }

@@ -63,12 +63,10 @@ pub struct CampaignSpec {
     pub queue: Option<QueueName>,
     /// Further agents who may call. Without a queue and these, all agents may.
     pub agents: BTreeSet<AgentId>,
-    #[default(SkillRule::Anyone)]
     pub skills: SkillRule,
     /// The customers who are to be called; `None` = tasks come by hand, by import or from cases.
     pub when: Option<Formula>,
     /// The hours in which customers may be called.
-    #[default(HoursName::from(""))]
     pub hours: HoursName,
     /// The same for numbers that begin like this, with `+` and country code. The longest beginning counts.
     pub abroad: BTreeMap<String, HoursName>,

@@ -25,27 +25,19 @@ impl<T> WeightedEntry<T> {
 }
 
 /// The caller's number that a trunk's far end is shown.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallerId {
     /// Always this one, without a name.
     Fixed(String),
     /// The caller's own, with its beginning changed. With nothing removed and nothing put before,
     /// it is passed on as it is.
+    #[default]
     Own {
         /// Leading characters removed.
         strip: usize,
         /// Put before the rest.
         prepend: String,
     },
-}
-
-impl Default for CallerId {
-    fn default() -> Self {
-        Self::Own {
-            strip: 0,
-            prepend: String::new(),
-        }
-    }
 }
 
 named_enum! {

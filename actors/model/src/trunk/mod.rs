@@ -21,13 +21,10 @@ use crate::site::{CallerId, WeightedEntry};
 use crate::time::TimeMs;
 
 /// The carrier's host has no address, or no connection to it could be made (Q.850: network out of order).
-pub const UNREACHABLE: Cause = Cause {
-    status: 503,
-    q850: 38,
-};
+pub const UNREACHABLE: Cause = Cause::new(503, 38);
 
 /// The part of a trunk's state that cannot be derived from its live legs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrunkRow {
     pub tenant: TenantId,
     pub name: TrunkName,
@@ -147,17 +144,7 @@ impl TrunkRow {
         Self {
             tenant,
             name,
-            peak: 0,
-            peak_at: None,
-            begun: Vec::new(),
-            seized: 0,
-            refused: 0,
-            doubtful: 0,
-            destinations: BTreeMap::new(),
-            registration: None,
-            is_off: false,
-            cleared: Vec::new(),
-            doubted_until: TimeMs::default(),
+            ..Self::default()
         }
     }
 

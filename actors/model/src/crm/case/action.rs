@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
 use super::{Case, CaseOwner, CaseSpec, CaseState, SlaDuration};
@@ -75,11 +76,12 @@ named_enum! {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaseEffect {
     Assign(CaseOwner),
     Step(String),
     /// Changes its state, but never reopens it.
+    #[default]
     State(CaseState),
     /// Queues an e-mail or SMS.
     Message(AccountId),
@@ -87,12 +89,6 @@ pub enum CaseEffect {
     Task(CampaignName),
     Lookup(LookUpName),
     Webhook(WebhookName),
-}
-
-impl Default for CaseEffect {
-    fn default() -> Self {
-        Self::State(CaseState::Open)
-    }
 }
 
 impl CaseEffect {

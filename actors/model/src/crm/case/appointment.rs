@@ -26,7 +26,6 @@ pub const BOOKING_HEADER: &str = "booking";
 pub struct StationSpec {
     pub title: String,
     /// The business hours that are divided into slots, in their own time zone.
-    #[default(HoursName::from(""))]
     pub hours: HoursName,
     /// The length of a slot, at most a day.
     #[default(SlaDuration::hours(1))]

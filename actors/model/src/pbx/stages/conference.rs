@@ -13,10 +13,7 @@ use crate::limits;
 impl Cause {
     /// The party that was asked about a transfer talks with both others now (Q.850: normal,
     /// unspecified).
-    pub const JOINED: Self = Self {
-        status: 200,
-        q850: 31,
-    };
+    pub const JOINED: Self = Self::new(200, 31);
 }
 
 impl StageView for Conference {

@@ -32,10 +32,7 @@ impl StageView for ConferencePin {
 
 impl Cause {
     /// Nobody is in the own room to which a party was to be passed on (Q.850: destination out of order).
-    pub const EMPTY_ROOM: Self = Self {
-        status: 480,
-        q850: 27,
-    };
+    pub const EMPTY_ROOM: Self = Self::new(480, 27);
 }
 
 impl CallRow {
