@@ -1,6 +1,7 @@
-//! The storage keys of sites and secrets.
+//! The storage keys of sites and secrets, and the building blocks of all other keys.
 
 use crate::ids::{Extension, LookUpName, Mac, TenantId, TrunkName, WebhookName};
+use crate::time::TimeMs;
 
 /// Key of a tenant's secret for an extension, in `Table::Secret`.
 pub fn secret_key(tenant: &TenantId, extension: &Extension) -> Vec<u8> {
@@ -59,7 +60,45 @@ pub fn tenant_key(tenant: &TenantId, name: &str) -> Vec<u8> {
 
 /// Key of a tenant's site version, in `Table::Site`.
 pub fn site_key(tenant: &TenantId, version: u64) -> Vec<u8> {
-    let mut key = tenant_key(tenant, "");
-    key.extend_from_slice(&version.to_be_bytes());
+    append(tenant_key(tenant, ""), version.to_be_bytes())
+}
+
+/// Terminates each part with a zero, so that no name is a prefix of another.
+pub(crate) fn terminated(parts: &[&str]) -> Vec<u8> {
+    let mut key = Vec::with_capacity(parts.iter().map(|part| part.len() + 1).sum());
+    for part in parts {
+        key.extend_from_slice(part.as_bytes());
+        key.push(0);
+    }
     key
+}
+
+pub(crate) fn append(mut key: Vec<u8>, bytes: impl AsRef<[u8]>) -> Vec<u8> {
+    key.extend_from_slice(bytes.as_ref());
+    key
+}
+
+/// A key in a table that holds several kinds of row, one per tag.
+pub(crate) fn tagged_key(tenant: &TenantId, tag: u8, name: &str) -> Vec<u8> {
+    [tenant.as_str().as_bytes(), &[0, tag], name.as_bytes()].concat()
+}
+
+/// The same with a terminated name: the prefix of that name's index entries.
+pub(crate) fn index_prefix(tenant: &TenantId, tag: u8, name: &str) -> Vec<u8> {
+    [tenant.as_str().as_bytes(), &[0, tag], name.as_bytes(), &[0]].concat()
+}
+
+pub(crate) fn trailing_u64(key: &[u8]) -> Option<u64> {
+    key.last_chunk().copied().map(u64::from_be_bytes)
+}
+
+/// The time that precedes the id at the end of an index key.
+pub fn time_of(key: &[u8]) -> Option<TimeMs> {
+    trailing_u64(key.split_last_chunk::<8>()?.0).map(TimeMs)
+}
+
+/// The first eight bytes of the BLAKE3 hash, big-endian.
+pub(crate) fn hash_u64(bytes: &[u8]) -> u64 {
+    let hash = blake3::hash(bytes);
+    u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }

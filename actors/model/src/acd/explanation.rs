@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::agent::AgentState;
 use crate::ids::{AgentId, CallId, LegId, QueueName, TenantId};
+use crate::keys::append;
 use crate::limits;
 use crate::site::Strategy;
 use crate::time::TimeMs;
@@ -138,9 +139,7 @@ impl RoutingExplanation {
 
     /// Key of the row: by call, then by log index and leg.
     pub fn key(&self) -> Vec<u8> {
-        let mut key = self.call.0.to_be_bytes().to_vec();
-        key.extend(self.leg.0.to_be_bytes());
-        key
+        append(self.call.0.to_be_bytes().to_vec(), self.leg.0.to_be_bytes())
     }
 }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{AgentId, TenantId};
+use crate::keys::append;
 use crate::time::TimeMs;
 
 /// An agent's shifts that start on one day.
@@ -41,8 +42,6 @@ impl ShiftRow {
     }
 
     pub fn key_of(tenant: &TenantId, agent: &AgentId, day: u32) -> Vec<u8> {
-        let mut key = Self::prefix(tenant, day);
-        key.extend_from_slice(agent.as_str().as_bytes());
-        key
+        append(Self::prefix(tenant, day), agent.as_str())
     }
 }

@@ -12,6 +12,7 @@ use super::segmentation::{DerivedProfile, LastOffer};
 use crate::crm::keys;
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, ClientName, CustomerId, TenantId};
+use crate::keys::hash_u64;
 use crate::limits;
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
@@ -149,10 +150,7 @@ pub(super) fn overlay_fields(
 impl Profile {
     /// A hash of it, by which a periodic copy knows a row again.
     pub fn digest(&self) -> u64 {
-        let hash = blake3::hash(&crate::encoding::encode(self));
-        let mut bytes = [0; 8];
-        bytes.copy_from_slice(&hash.as_bytes()[..8]);
-        u64::from_be_bytes(bytes)
+        hash_u64(&crate::encoding::encode(self))
     }
 
     /// This profile as far as a source has these columns, and `known` in everything else.

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::keys::hash_u64;
+
 use super::{Customer, Profile, Record, RecordContent};
 
 /// Begins the names of columns among the hashes of a customer, which has those of periodic copies as well.
@@ -101,8 +103,5 @@ fn texts(own: Vec<(&'static str, String)>, fields: &Texts) -> Texts {
 
 /// A short hash: there may be ten million customers with many columns.
 fn hash(text: &str) -> u64 {
-    let hash = blake3::hash(text.as_bytes());
-    let mut bytes = [0; 4];
-    bytes.copy_from_slice(&hash.as_bytes()[..4]);
-    u64::from(u32::from_be_bytes(bytes))
+    hash_u64(text.as_bytes()) >> 32
 }

@@ -14,6 +14,7 @@ use crate::desktop::notes::WrapUpSummary;
 use crate::ids::{
     AgentId, CallId, CampaignName, CustomerId, InteractionId, QueueName, RecordingId, TenantId,
 };
+use crate::keys::hash_u64;
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -195,10 +196,7 @@ impl PastContact {
 
     /// The id of the contact that has this id in the company's own system. The next file leads to the same one.
     pub fn id(own: &str) -> InteractionId {
-        let hash = blake3::hash(own.as_bytes());
-        let mut bytes = [0; 8];
-        bytes.copy_from_slice(&hash.as_bytes()[..8]);
-        InteractionId(u64::from_be_bytes(bytes) | Self::FROM_FILE)
+        InteractionId(hash_u64(own.as_bytes()) | Self::FROM_FILE)
     }
 
     /// Checks the lengths of its texts, and that it cannot replace the contact of a call.

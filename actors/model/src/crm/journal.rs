@@ -13,6 +13,7 @@ use super::{
 };
 use crate::encoding::{decode_row, encode};
 use crate::ids::{CustomerId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
+use crate::keys::{append, hash_u64};
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
@@ -222,9 +223,5 @@ impl ImportedChange {
 
 /// A hash by which an undo detects later edits. The time tells a row from one that was deleted and created again.
 pub fn digest<T: Serialize>(content: &T, at: TimeMs) -> u64 {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&encode(content)).update(&at.0.to_be_bytes());
-    let mut bytes = [0; 8];
-    hasher.finalize_xof().fill(&mut bytes);
-    u64::from_be_bytes(bytes)
+    hash_u64(&append(encode(content), at.0.to_be_bytes()))
 }

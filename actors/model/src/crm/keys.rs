@@ -5,46 +5,32 @@ use super::history::HistorySubject;
 use crate::ids::{
     CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId,
 };
+use crate::keys::{append, index_prefix, tagged_key, terminated};
 use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
 
-fn ended(parts: &[&str]) -> Vec<u8> {
-    let mut key = Vec::with_capacity(parts.iter().map(|part| part.len() + 1).sum());
-    for part in parts {
-        key.extend_from_slice(part.as_bytes());
-        key.push(0);
-    }
-    key
-}
-
 /// Beginning of the keys of a tenant's customers.
 pub fn customers(tenant: &TenantId) -> Vec<u8> {
-    ended(&[tenant.as_str()])
+    terminated(&[tenant.as_str()])
 }
 
 pub fn customer(tenant: &TenantId, id: &CustomerId) -> Vec<u8> {
-    let mut key = customers(tenant);
-    key.extend_from_slice(id.as_str().as_bytes());
-    key
+    append(customers(tenant), id.as_str())
 }
 
 /// Beginning of the index rows of a number.
 pub fn number(tenant: &TenantId, number: E164) -> Vec<u8> {
-    let mut key = ended(&[tenant.as_str()]);
-    key.extend_from_slice(&number.to_be_bytes());
-    key
+    append(terminated(&[tenant.as_str()]), number.to_be_bytes())
 }
 
 pub fn by_number(tenant: &TenantId, e164: E164, id: &CustomerId) -> Vec<u8> {
-    let mut key = number(tenant, e164);
-    key.extend_from_slice(id.as_str().as_bytes());
-    key
+    append(number(tenant, e164), id.as_str())
 }
 
 /// Beginning of the index rows of names that begin like this.
 pub fn name(tenant: &TenantId, beginning: &str) -> Vec<u8> {
-    let mut key = ended(&[tenant.as_str()]);
+    let mut key = terminated(&[tenant.as_str()]);
     // Letters beyond ASCII stay as written: what is large and small among them differs
     // between versions of Unicode, and every node must write the same key.
     key.extend(beginning.bytes().map(|byte| byte.to_ascii_lowercase()));
@@ -99,7 +85,7 @@ pub fn id_of_name(key: &[u8]) -> Option<CustomerId> {
 }
 
 pub fn timeline(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
-    ended(&[tenant.as_str(), customer.as_str()])
+    terminated(&[tenant.as_str(), customer.as_str()])
 }
 
 /// Key of a contact. Time counts down in it, so the newest comes first.
@@ -109,29 +95,21 @@ pub fn interaction(
     at: TimeMs,
     id: InteractionId,
 ) -> Vec<u8> {
-    let mut key = contacts_at(tenant, customer, at);
-    key.extend_from_slice(&(!id.0).to_be_bytes());
-    key
+    append(contacts_at(tenant, customer, at), (!id.0).to_be_bytes())
 }
 
 /// Beginning of the keys of a customer's contacts that began at this time.
 pub fn contacts_at(tenant: &TenantId, customer: &CustomerId, at: TimeMs) -> Vec<u8> {
-    let mut key = timeline(tenant, customer);
-    key.extend_from_slice(&(!at.0).to_be_bytes());
-    key
+    append(timeline(tenant, customer), (!at.0).to_be_bytes())
 }
 
 /// Beginning of the keys of a tenant's imports.
 pub fn imports(tenant: &TenantId) -> Vec<u8> {
-    let mut key = ended(&[tenant.as_str()]);
-    key.push(b'i');
-    key
+    tagged_key(tenant, b'i', "")
 }
 
 pub fn import(tenant: &TenantId, id: &str) -> Vec<u8> {
-    let mut key = imports(tenant);
-    key.extend_from_slice(id.as_bytes());
-    key
+    append(imports(tenant), id)
 }
 
 /// Prefix of a tenant's import runs, oldest first.
@@ -154,29 +132,21 @@ pub fn journal_entry(tenant: &TenantId, id: ImportRunId, seq: u64) -> Vec<u8> {
 
 /// Beginning of the refused lines of an import.
 pub fn rejects(tenant: &TenantId, import: &str) -> Vec<u8> {
-    let mut key = ended(&[tenant.as_str()]);
-    key.push(b'r');
-    key.extend_from_slice(import.as_bytes());
-    key.push(0);
-    key
+    index_prefix(tenant, b'r', import)
 }
 
 pub fn reject(tenant: &TenantId, import: &str, line: u64) -> Vec<u8> {
-    let mut key = rejects(tenant, import);
-    key.extend_from_slice(&line.to_be_bytes());
-    key
+    append(rejects(tenant, import), line.to_be_bytes())
 }
 
 /// Beginning of the keys of the calls that are still to be written to a company's own system.
 pub fn write_backs(tenant: &TenantId, crm: &CrmName) -> Vec<u8> {
-    ended(&[tenant.as_str(), crm.as_str()])
+    terminated(&[tenant.as_str(), crm.as_str()])
 }
 
 /// Key of such a call. The number rises with the log, so the oldest comes first.
 pub fn write_back(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
-    let mut key = write_backs(tenant, crm);
-    key.extend_from_slice(&number.to_be_bytes());
-    key
+    append(write_backs(tenant, crm), number.to_be_bytes())
 }
 
 pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
@@ -189,30 +159,26 @@ pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
 
 /// Beginning of the keys of a tenant's erasures that all nodes have confirmed.
 pub fn completed_erasures(tenant: &TenantId) -> Vec<u8> {
-    ended(&[tenant.as_str()])
+    terminated(&[tenant.as_str()])
 }
 
 /// Key of such an erasure. The id rises with the log, so the oldest comes first.
 pub fn completed_erasure(tenant: &TenantId, id: ErasureId) -> Vec<u8> {
-    let mut key = completed_erasures(tenant);
-    key.extend_from_slice(&id.0.to_be_bytes());
-    key
+    append(completed_erasures(tenant), id.0.to_be_bytes())
 }
 
 /// Beginning of the keys of a kind's records.
 pub fn records(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
-    ended(&[tenant.as_str(), kind.as_str()])
+    terminated(&[tenant.as_str(), kind.as_str()])
 }
 
 pub fn record(tenant: &TenantId, kind: &KindName, id: &RecordId) -> Vec<u8> {
-    let mut key = records(tenant, kind);
-    key.extend_from_slice(id.as_str().as_bytes());
-    key
+    append(records(tenant, kind), id.as_str())
 }
 
 /// Beginning of the index rows of a customer's records.
 pub fn customer_records(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
-    ended(&[tenant.as_str(), customer.as_str()])
+    terminated(&[tenant.as_str(), customer.as_str()])
 }
 
 /// Beginning of the index rows of a customer's records of this kind.
@@ -221,7 +187,7 @@ pub fn customer_records_of_kind(
     customer: &CustomerId,
     kind: &KindName,
 ) -> Vec<u8> {
-    ended(&[tenant.as_str(), customer.as_str(), kind.as_str()])
+    terminated(&[tenant.as_str(), customer.as_str(), kind.as_str()])
 }
 
 /// Index row of a customer's record that was made at this time. Time counts down in it, so the newest comes first.
@@ -251,19 +217,17 @@ pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
 /// Beginning of the keys of the former versions of a thing.
 pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
     match of {
-        HistorySubject::Customer(id) => ended(&[tenant.as_str(), "customer", id.as_str()]),
+        HistorySubject::Customer(id) => terminated(&[tenant.as_str(), "customer", id.as_str()]),
         HistorySubject::Record(kind, id) => {
-            ended(&[tenant.as_str(), "record", kind.as_str(), id.as_str()])
+            terminated(&[tenant.as_str(), "record", kind.as_str(), id.as_str()])
         }
-        HistorySubject::Case(id) => ended(&[tenant.as_str(), "case", &id.to_string()]),
+        HistorySubject::Case(id) => terminated(&[tenant.as_str(), "case", &id.to_string()]),
     }
 }
 
 /// Key of a former version. Numbers count down in it, so the newest comes first.
 pub fn version(tenant: &TenantId, of: &HistorySubject, number: u64) -> Vec<u8> {
-    let mut key = history(tenant, of);
-    key.extend_from_slice(&(!number).to_be_bytes());
-    key
+    append(history(tenant, of), (!number).to_be_bytes())
 }
 
 /// Index row by age of the former version with this key, which ended then.

@@ -9,6 +9,7 @@ use super::history::WrittenBy;
 use super::{Customer, Profile, keys};
 use crate::encoding::decode_row;
 use crate::ids::{CustomerId, TenantId};
+use crate::keys::{index_prefix, tagged_key};
 use crate::limits;
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
@@ -46,10 +47,7 @@ impl MergedRow {
 }
 
 fn merged_key(tenant: &TenantId, from: &CustomerId) -> Vec<u8> {
-    let mut key = keys::customers(tenant);
-    key.push(b'f');
-    key.extend_from_slice(from.as_str().as_bytes());
-    key
+    tagged_key(tenant, b'f', from.as_str())
 }
 
 /// The former id in a key of [`Table::Merged`]; `None` for the reverse index.
@@ -60,11 +58,7 @@ pub fn merged_id_of(key: &[u8]) -> Option<CustomerId> {
 
 /// Beginning of the rows that lead to those who were merged into a customer. Their ids end the keys.
 fn all_into(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
-    let mut key = keys::customers(tenant);
-    key.push(b'i');
-    key.extend_from_slice(into.as_str().as_bytes());
-    key.push(0);
-    key
+    index_prefix(tenant, b'i', into.as_str())
 }
 
 /// The row of a customer who was merged; `None` for any other id.

@@ -6,6 +6,7 @@ use crate::call::cdr::CdrRow;
 use crate::call::{Disposition, LegRole, LegRow};
 use crate::crm::Direction;
 use crate::ids::ClientName;
+use crate::keys::hash_u64;
 use crate::site::Site;
 
 impl CdrRow {
@@ -52,13 +53,10 @@ impl CdrRow {
     /// A hash of the party outside.
     pub fn party(&self) -> u64 {
         let customer = self.customer.as_ref().map(|id| id.as_str());
-        let hash = blake3::hash(
+        hash_u64(
             customer
                 .unwrap_or_else(|| self.external_number())
                 .as_bytes(),
-        );
-        let mut bytes = [0; 8];
-        bytes.copy_from_slice(&hash.as_bytes()[..8]);
-        u64::from_be_bytes(bytes)
+        )
     }
 }

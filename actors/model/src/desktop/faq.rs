@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::encoding::decode_row;
 use crate::ids::TenantId;
+use crate::keys::{append, terminated};
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
@@ -19,17 +20,13 @@ pub struct FaqRow {
 
 /// Beginning of the keys of a tenant's questions.
 pub fn faq_prefix(tenant: &TenantId) -> Vec<u8> {
-    let mut key = tenant.as_str().as_bytes().to_vec();
-    key.push(0);
-    key
+    terminated(&[tenant.as_str()])
 }
 
 /// Key of a question. It has a hash of it, since a question may be long.
 pub fn faq_key(tenant: &TenantId, question: &str) -> Vec<u8> {
     let hash = blake3::hash(question.as_bytes());
-    let mut key = faq_prefix(tenant);
-    key.extend(hash.as_bytes().iter().take(16));
-    key
+    append(faq_prefix(tenant), &hash.as_bytes()[..16])
 }
 
 pub fn read_faq_usage(

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::encoding::decode_row;
 use crate::ids::{CallId, CampaignName, TenantId};
+use crate::keys::{append, terminated};
 use crate::limits::COMPLIANCE_DAYS;
 use crate::outbound::pacing::CallProfile;
 use crate::ports::{RowsRead, Table};
@@ -129,11 +130,9 @@ pub fn read_compliance(
 }
 
 pub fn compliance_key(campaign: &(TenantId, CampaignName), day: u32) -> Vec<u8> {
-    let mut key = campaign_prefix(campaign);
-    key.extend(day.to_be_bytes());
-    key
+    append(campaign_prefix(campaign), day.to_be_bytes())
 }
 
 fn campaign_prefix((tenant, name): &(TenantId, CampaignName)) -> Vec<u8> {
-    format!("{}\0{}\0", tenant.as_str(), name.as_str()).into_bytes()
+    terminated(&[tenant.as_str(), name.as_str()])
 }

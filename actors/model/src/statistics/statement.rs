@@ -19,6 +19,7 @@ use crate::call::{LegRole, LegRow};
 use crate::conversation::Medium;
 use crate::desktop::notes::ChosenOutcome;
 use crate::ids::{ClientName, NodeId, QueueName, TenantId, TrunkName};
+use crate::keys::{append, terminated};
 use crate::outbound::dial_result::MACHINE_OUTCOME;
 use crate::quality::score::ScoreSum;
 use crate::site::{ClientSpec, Numbering, PricedUnit, Site, SlaSpec, Tariff};
@@ -667,11 +668,8 @@ impl StatementRow {
 
 /// The key of the statement of the month that begins at `from`.
 pub fn statement_key(tenant: &TenantId, client: &ClientName, from: TimeMs) -> Vec<u8> {
-    let mut key = Vec::new();
-    for part in [tenant.as_str(), client.as_str()] {
-        key.extend_from_slice(part.as_bytes());
-        key.push(0);
-    }
-    key.extend_from_slice(&from.0.to_be_bytes());
-    key
+    append(
+        terminated(&[tenant.as_str(), client.as_str()]),
+        from.0.to_be_bytes(),
+    )
 }

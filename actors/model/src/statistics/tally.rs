@@ -14,6 +14,7 @@ use strowger_types::named_enum;
 use crate::acd::estimator::WaitEstimator;
 use crate::conversation::Medium;
 use crate::ids::{AgentId, ClientName, QueueName, TenantId};
+use crate::keys::{append, terminated, trailing_u64};
 use crate::time::TimeMs;
 
 /// Length of an interval, ms. Every time zone in use is a whole number of quarters from
@@ -607,25 +608,16 @@ impl StatsRow {
 }
 
 pub fn stats_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
-    let mut key = tenant.as_str().as_bytes().to_vec();
-    key.push(0);
-    key.extend_from_slice(subject.kind().as_bytes());
-    key.push(0);
-    key.extend_from_slice(subject.name().as_bytes());
-    key.push(0);
-    key
+    terminated(&[tenant.as_str(), subject.kind(), subject.name()])
 }
 
 /// Key of a subject's tally of the quarter that begins at `quarter`.
 pub fn interval_key(tenant: &TenantId, subject: &Subject, quarter: TimeMs) -> Vec<u8> {
-    let mut key = stats_key(tenant, subject);
-    key.extend_from_slice(&quarter.0.to_be_bytes());
-    key
+    append(stats_key(tenant, subject), quarter.0.to_be_bytes())
 }
 
 pub fn interval_quarter(key: &[u8]) -> Option<TimeMs> {
-    let (_, quarter) = key.split_last_chunk::<8>()?;
-    Some(TimeMs(u64::from_be_bytes(*quarter)))
+    trailing_u64(key).map(TimeMs)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use smart_default::SmartDefault;
 
 use super::metric::Sample;
 use crate::ids::TenantId;
+use crate::keys::hash_u64;
 use crate::limits;
 use crate::site::{Script, Site};
 use crate::time::TimeMs;
@@ -83,10 +84,7 @@ impl CanaryRow {
     /// True if the next call goes to the candidate.
     pub fn takes_next(&self, spec: &CanarySpec, caller: Option<&str>) -> bool {
         let bucket = match caller.filter(|_| spec.is_sticky) {
-            Some(caller) => {
-                let hash = blake3::hash(format!("{}\n{caller}", self.name).as_bytes());
-                u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
-            }
+            Some(caller) => hash_u64(format!("{}\n{caller}", self.name).as_bytes()),
             // Spreads the share evenly, and exactly over any 100 calls.
             None => (self.baseline.calls + self.candidate.calls) * spec.percent,
         };

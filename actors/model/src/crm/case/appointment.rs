@@ -7,12 +7,14 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use strowger_types::named_enum;
 
-use super::index::{PAGE, at, id_of, named, time_of};
+use super::index::{at, id_of};
 use super::{Case, CaseTrigger, SlaDuration, read_case};
 use crate::ids::{CaseId, ClientName, HoursName, TenantId};
+use crate::keys::{append, index_prefix, time_of};
 use crate::limits;
 use crate::operations::event::Value;
 use crate::ports::{RowsRead, Table};
+use crate::scan::scan_all;
 use crate::time::TimeMs;
 
 /// The case field that follows the station of a booking, if the case type has it.
@@ -197,7 +199,7 @@ impl Case {
         });
         self.appointments
             .iter()
-            .map(|one| at(named(&self.tenant, b'v', ""), one.start, self.id))
+            .map(|one| at(index_prefix(&self.tenant, b'v', ""), one.start, self.id))
             .chain(booked)
             .collect()
     }
@@ -217,9 +219,7 @@ pub fn is_current_booking(
 }
 
 fn bookings_from(tenant: &TenantId, station: &str, start: TimeMs) -> Vec<u8> {
-    let mut key = named(tenant, b's', station);
-    key.extend_from_slice(&start.0.to_be_bytes());
-    key
+    append(index_prefix(tenant, b's', station), start.0.to_be_bytes())
 }
 
 /// The start, end and case of a station's bookings that overlap a period. Overlaps count, so that changing the slot
@@ -230,27 +230,17 @@ pub fn station_bookings(
     station: &str,
     (from, to): (TimeMs, TimeMs),
 ) -> Vec<(TimeMs, TimeMs, CaseId)> {
-    let prefix = named(tenant, b's', station);
-    let mut after = bookings_from(tenant, station, from.before(limits::DAY_MS));
+    let prefix = index_prefix(tenant, b's', station);
+    let after = bookings_from(tenant, station, from.before(limits::DAY_MS));
     let parse = |key: &[u8]| {
         let start = time_of(key.get(..key.len().checked_sub(8)?)?)?;
         Some((start, time_of(key)?, id_of(key)?))
     };
-    let mut found = Vec::new();
-    loop {
-        let page = rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), PAGE);
-        let is_last = page.len() < PAGE;
-        for (key, _) in page {
-            match parse(&key) {
-                Some((start, ..)) if start >= to => return found,
-                booking => found.extend(booking.filter(|(_, end, _)| *end > from)),
-            }
-            after = key;
-        }
-        if is_last {
-            return found;
-        }
-    }
+    scan_all(rows, Table::CaseIndex, prefix, Some(after))
+        .filter_map(|(key, _)| parse(&key))
+        .take_while(|(start, ..)| *start < to)
+        .filter(|(_, end, _)| *end > from)
+        .collect()
 }
 
 /// The start and case of up to `most` appointments in any state, in this order, after a position.
@@ -260,7 +250,7 @@ pub fn appointments_after(
     (start, case): (TimeMs, CaseId),
     most: usize,
 ) -> Vec<(TimeMs, CaseId)> {
-    let prefix = named(tenant, b'v', "");
+    let prefix = index_prefix(tenant, b'v', "");
     let after = at(prefix.clone(), start, case);
     rows.scan(Table::CaseIndex, &prefix, Some(after.as_slice()), most)
         .iter()

@@ -9,14 +9,16 @@ use std::collections::BTreeSet;
 use super::{Case, CaseOwner, NOBODY};
 use crate::encoding::decode_row;
 use crate::ids::{CallId, CaseId, ClientName, CustomerId, KindName, QueueName, TenantId};
+use crate::keys::{append, index_prefix, time_of, trailing_u64};
 use crate::number::E164;
 use crate::ports::{RowsRead, Table};
+use crate::scan::scan_all;
 use crate::time::TimeMs;
 
 /// Bytes of a place: one for the state, a time and the id.
 pub const PLACE_BYTES: usize = 17;
 /// Places read at once.
-pub(super) const PAGE: usize = 256;
+const PAGE: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CaseList {
@@ -49,7 +51,7 @@ impl CaseList {
             Self::Number(number) => (b'p', number.to_string()),
             Self::External(id) => (b'x', id.clone()),
         };
-        named(tenant, letter, &name)
+        index_prefix(tenant, letter, &name)
     }
 
     /// The lists in which a case stands.
@@ -74,12 +76,6 @@ impl CaseList {
     }
 }
 
-/// The beginning of the keys that have a letter and a name.
-pub(super) fn named(tenant: &TenantId, letter: u8, name: &str) -> Vec<u8> {
-    let tenant = tenant.as_str().as_bytes();
-    [tenant, &[0, letter], name.as_bytes(), &[0]].concat()
-}
-
 pub(super) fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
     prefix.extend_from_slice(&time.0.to_be_bytes());
     prefix.extend_from_slice(&id.0.to_be_bytes());
@@ -88,8 +84,7 @@ pub(super) fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
 
 /// The id with which a key ends.
 pub(super) fn id_of(key: &[u8]) -> Option<CaseId> {
-    let id = key.get(key.len().checked_sub(8)?..)?;
-    Some(CaseId(u64::from_be_bytes(id.try_into().ok()?)))
+    trailing_u64(key).map(CaseId)
 }
 
 pub fn case_key(tenant: &TenantId, id: CaseId) -> Vec<u8> {
@@ -112,7 +107,7 @@ fn place(case: &Case) -> Vec<u8> {
 
 /// Beginning of the rows of a kind's cases by the next date of which their owners are told.
 fn timers(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
-    named(tenant, b't', kind.as_str())
+    index_prefix(tenant, b't', kind.as_str())
 }
 
 /// All rows that lead to a case.
@@ -120,16 +115,15 @@ pub fn index_rows(case: &Case) -> Vec<Vec<u8>> {
     let (tenant, place) = (&case.tenant, place(case));
     let lists = CaseList::of(case).into_iter();
     let lists = lists.map(|list| [list.prefix(tenant), place.clone()].concat());
-    let opened = at(named(tenant, b'n', ""), case.opened_at, case.id);
+    let opened = at(index_prefix(tenant, b'n', ""), case.opened_at, case.id);
     let kind = &case.content.kind;
     let timer = case
         .next_date()
         .map(|date| at(timers(tenant, kind), date, case.id));
-    let calls = case.calls.iter().map(|call| {
-        let mut key = of_call(tenant, *call);
-        key.extend_from_slice(&case.id.0.to_be_bytes());
-        key
-    });
+    let calls = case
+        .calls
+        .iter()
+        .map(|call| append(of_call(tenant, *call), case.id.0.to_be_bytes()));
     lists
         .chain([opened])
         .chain(timer)
@@ -139,7 +133,7 @@ pub fn index_rows(case: &Case) -> Vec<Vec<u8>> {
 }
 
 fn of_call(tenant: &TenantId, call: CallId) -> Vec<u8> {
-    named(tenant, b'l', &call.to_string())
+    index_prefix(tenant, b'l', &call.to_string())
 }
 
 pub fn cases_of_call(
@@ -150,13 +144,6 @@ pub fn cases_of_call(
     let page = rows.scan(Table::CaseIndex, &of_call(tenant, call), None, PAGE);
     let ids = page.iter().filter_map(|(key, _)| id_of(key));
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
-}
-
-/// The time in a key that ends with a time and an id.
-pub(super) fn time_of(key: &[u8]) -> Option<TimeMs> {
-    let end = key.len().checked_sub(8)?;
-    let time = key.get(end.checked_sub(8)?..end)?;
-    Some(TimeMs(u64::from_be_bytes(time.try_into().ok()?)))
 }
 
 /// The earliest date of a kind's open cases.
@@ -215,10 +202,10 @@ pub(super) fn for_each_case(
     mut take: impl FnMut(&Case) -> bool,
 ) {
     let all = CaseList::All.prefix(tenant);
-    let (prefix, mut after, end) = match part {
+    let (prefix, after, end) = match part {
         CaseSubset::Open => ([all.as_slice(), &[0]].concat(), None, TimeMs(u64::MAX)),
         CaseSubset::Opened(from, to) => {
-            let prefix = named(tenant, b'n', "");
+            let prefix = index_prefix(tenant, b'n', "");
             let after = at(prefix.clone(), from, CaseId(0));
             (prefix, Some(after), to.before(1))
         }
@@ -229,20 +216,12 @@ pub(super) fn for_each_case(
             (prefix, Some(after), TimeMs(!from.0))
         }
     };
-    loop {
-        let page = rows.scan(Table::CaseIndex, &prefix, after.as_deref(), PAGE);
-        let is_last = page.len() < PAGE;
-        for (key, _) in page {
-            if time_of(&key).is_none_or(|time| time > end) {
-                return;
-            }
-            let case = id_of(&key).and_then(|id| read_case(rows, tenant, id));
-            if case.is_some_and(|case| !take(&case)) {
-                return;
-            }
-            after = Some(key);
+    for (key, _) in scan_all(rows, Table::CaseIndex, prefix, after) {
+        if time_of(&key).is_none_or(|time| time > end) {
+            return;
         }
-        if is_last {
+        let case = id_of(&key).and_then(|id| read_case(rows, tenant, id));
+        if case.is_some_and(|case| !take(&case)) {
             return;
         }
     }

@@ -8,14 +8,15 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::OfferResult;
-use crate::crm::{Customer, keys};
+use crate::crm::Customer;
 use crate::encoding::decode_row;
 use crate::ids::{ClientName, TenantId};
+use crate::keys::tagged_key;
 use crate::ports::{RowsRead, Table};
+use crate::scan::scan_all;
 
 /// Begins the keys of these rows behind the tenant.
 const COUNTS: u8 = b'c';
-const PAGE: usize = 1_000;
 
 /// How many customers have which standing, and how they have answered offers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,10 +128,7 @@ impl ProfileCounts {
 
 /// Key of the numbers of a client company, or of the customers of none.
 pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
-    let mut key = keys::customers(tenant);
-    key.push(COUNTS);
-    key.extend_from_slice(client.map_or("", ClientName::as_str).as_bytes());
-    key
+    tagged_key(tenant, COUNTS, client.map_or("", ClientName::as_str))
 }
 
 pub fn client_counts(
@@ -143,18 +141,12 @@ pub fn client_counts(
 }
 
 pub fn total_counts(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> ProfileCounts {
-    let (prefix, mut after) = (counts_key(tenant, None), None::<Vec<u8>>);
     let mut sum = ProfileCounts::default();
-    loop {
-        let page = rows.scan(Table::Standing, &prefix, after.as_deref(), PAGE);
-        for row in page.iter().filter_map(|(_, row)| decode_row(row)) {
-            sum.add(&row, 1);
-        }
-        match page.last() {
-            Some((last, _)) if page.len() == PAGE => after = Some(last.clone()),
-            _ => return sum,
-        }
+    let all = scan_all(rows, Table::Standing, counts_key(tenant, None), None);
+    for counts in all.filter_map(|(_, row)| decode_row(&row)) {
+        sum.add(&counts, 1);
     }
+    sum
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use crate::crm::formula::Date;
 use crate::crm::{Customer, keys};
 use crate::encoding::{decode_row, encode};
 use crate::ids::{CustomerId, TenantId};
+use crate::keys::{append, hash_u64, tagged_key, terminated};
 use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::site::Site;
@@ -52,10 +53,9 @@ impl SegmentationRound {
             &standing.segments,
             &site.timezone,
         ));
-        let mut hash = [0; 8];
-        hash.copy_from_slice(&blake3::hash(&rules).as_bytes()[..8]);
+
         Self {
-            rules: u64::from_be_bytes(hash),
+            rules: hash_u64(&rules),
             day: site.clock(now).day(Date::Time(now)),
             imported_at: imported_at.filter(|_| has_best),
         }
@@ -259,9 +259,7 @@ fn customers_behind(
 }
 
 pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
-    let mut key = keys::customers(tenant);
-    key.push(SORTING);
-    key
+    tagged_key(tenant, SORTING, "")
 }
 
 /// The last look at all customers; `None` if there was none yet.
@@ -281,16 +279,11 @@ pub fn applied_index(rows: &(impl RowsRead + ?Sized)) -> u64 {
 
 /// Beginning of the index rows of a segment.
 fn segment_members(tenant: &TenantId, segment: &str) -> Vec<u8> {
-    let mut key = keys::customers(tenant);
-    key.extend_from_slice(segment.as_bytes());
-    key.push(0);
-    key
+    terminated(&[tenant.as_str(), segment])
 }
 
 pub fn segment_key(tenant: &TenantId, segment: &str, id: &CustomerId) -> Vec<u8> {
-    let mut key = segment_members(tenant, segment);
-    key.extend_from_slice(id.as_str().as_bytes());
-    key
+    append(segment_members(tenant, segment), id.as_str())
 }
 
 /// Customers of a segment by id, at most `most`, behind the one with the id `after`.

@@ -3,32 +3,18 @@
 
 use super::{Task, TaskState};
 use crate::ids::{AgentId, CampaignName, CaseId, ClientName, CustomerId, ListId, TaskId, TenantId};
+pub use crate::keys::time_of;
+use crate::keys::{append, index_prefix, tagged_key, terminated, trailing_u64};
 use crate::number::E164;
 use crate::time::TimeMs;
 
-fn of_tenant(tenant: &TenantId) -> Vec<u8> {
-    let mut key = tenant.as_str().as_bytes().to_vec();
-    key.push(0);
-    key
-}
-
-/// Beginning of the index rows of this sort that belong to a name.
-fn index(tenant: &TenantId, sort: u8, name: &str) -> Vec<u8> {
-    let mut key = of_tenant(tenant);
-    key.push(sort);
-    key.extend_from_slice(name.as_bytes());
-    key.push(0);
-    key
-}
-
-fn then(mut key: Vec<u8>, number: u64) -> Vec<u8> {
-    key.extend_from_slice(&number.to_be_bytes());
-    key
+fn then(key: Vec<u8>, number: u64) -> Vec<u8> {
+    append(key, number.to_be_bytes())
 }
 
 /// Beginning of the keys of a tenant's tasks.
 pub fn tasks(tenant: &TenantId) -> Vec<u8> {
-    of_tenant(tenant)
+    terminated(&[tenant.as_str()])
 }
 
 pub fn task(tenant: &TenantId, id: TaskId) -> Vec<u8> {
@@ -37,7 +23,7 @@ pub fn task(tenant: &TenantId, id: TaskId) -> Vec<u8> {
 
 /// Beginning of the keys of a tenant's opt-outs.
 pub fn opt_outs(tenant: &TenantId) -> Vec<u8> {
-    of_tenant(tenant)
+    terminated(&[tenant.as_str()])
 }
 
 /// Prefix of all clients' DNC lists. It differs from [`opt_outs`] in the byte after the tenant.
@@ -60,9 +46,7 @@ pub fn dnc_list(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
 
 /// Key of a number in a DNC list.
 pub fn dnc_entry(tenant: &TenantId, client: Option<&ClientName>, number: E164) -> Vec<u8> {
-    let mut key = dnc_list(tenant, client);
-    key.extend_from_slice(&number.to_be_bytes());
-    key
+    append(dnc_list(tenant, client), number.to_be_bytes())
 }
 
 /// Key of a number in the global DNC list.
@@ -72,12 +56,7 @@ pub fn opt_out(tenant: &TenantId, number: E164) -> Vec<u8> {
 
 /// Prefix of the keys of a campaign's lead lists.
 pub fn lists(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
-    [
-        of_tenant(tenant).as_slice(),
-        campaign.as_str().as_bytes(),
-        &[0],
-    ]
-    .concat()
+    terminated(&[tenant.as_str(), campaign.as_str()])
 }
 
 pub fn list(tenant: &TenantId, campaign: &CampaignName, id: ListId) -> Vec<u8> {
@@ -86,7 +65,7 @@ pub fn list(tenant: &TenantId, campaign: &CampaignName, id: ListId) -> Vec<u8> {
 
 /// Prefix of the index of a list's leads, in file order.
 pub fn by_list(tenant: &TenantId, list: ListId) -> Vec<u8> {
-    then(index(tenant, b'm', ""), list.0)
+    then(index_prefix(tenant, b'm', ""), list.0)
 }
 
 /// The row in that index for a lead's line and id.
@@ -101,62 +80,58 @@ pub fn position_of(key: &[u8]) -> Option<(u64, TaskId)> {
 
 /// Prefix of the index of a lane's leads, by due time.
 pub fn lane(tenant: &TenantId, list: ListId, zone: u32, is_priority: bool) -> Vec<u8> {
-    let of_list = then(index(tenant, b'q', ""), list.0);
+    let of_list = then(index_prefix(tenant, b'q', ""), list.0);
     then(of_list, (u64::from(zone) << 1) | u64::from(is_priority))
 }
 
 /// Prefix of the index of a campaign's leads with one ID, newest first.
 pub fn by_external_id(tenant: &TenantId, campaign: &CampaignName, hash: u64) -> Vec<u8> {
-    then(index(tenant, b'i', campaign.as_str()), hash)
+    then(index_prefix(tenant, b'i', campaign.as_str()), hash)
 }
 
 /// Prefix of the index of a campaign's waiting tasks that are on no list, by the time at which anybody may take them.
 pub fn waiting(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
-    index(tenant, b'w', campaign.as_str())
+    index_prefix(tenant, b'w', campaign.as_str())
 }
 
 /// Beginning of the index rows of the tasks that an agent has promised and that wait, in the order of their times.
 pub fn promised(tenant: &TenantId, agent: &AgentId) -> Vec<u8> {
-    index(tenant, b'a', agent.as_str())
+    index_prefix(tenant, b'a', agent.as_str())
 }
 
 /// Beginning of the index rows of all tasks of a campaign, newest first.
 pub fn by_campaign(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
-    index(tenant, b'l', campaign.as_str())
+    index_prefix(tenant, b'l', campaign.as_str())
 }
 
 /// Beginning of the index rows of all tasks with a number, newest first.
 pub fn by_number(tenant: &TenantId, number: E164) -> Vec<u8> {
-    index(tenant, b'n', &number.to_string())
+    index_prefix(tenant, b'n', &number.to_string())
 }
 
 /// Beginning of the index rows of all tasks of a customer, newest first.
 pub fn by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
-    index(tenant, b'c', customer.as_str())
+    index_prefix(tenant, b'c', customer.as_str())
 }
 
 /// Beginning of the index rows of all tasks of a case, newest first.
 pub fn by_case(tenant: &TenantId, case: CaseId) -> Vec<u8> {
-    index(tenant, b'k', &case.to_string())
+    index_prefix(tenant, b'k', &case.to_string())
 }
 
 /// Beginning of the index rows of the tasks that have ended, in the order of their ends.
 pub fn ended(tenant: &TenantId) -> Vec<u8> {
-    let mut key = of_tenant(tenant);
-    key.push(b'e');
-    key
+    tagged_key(tenant, b'e', "")
 }
 
 /// Beginning of the rows that say when a rule has put a customer on the lists of campaigns.
 pub fn listings_by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
-    index(tenant, b'r', customer.as_str())
+    index_prefix(tenant, b'r', customer.as_str())
 }
 
 /// The row that says when a rule has put a customer on the list of a campaign last: eight bytes, ms since 1970.
 pub fn last_listed(tenant: &TenantId, customer: &CustomerId, campaign: &CampaignName) -> Vec<u8> {
-    let mut key = listings_by_customer(tenant, customer);
-    key.extend_from_slice(campaign.as_str().as_bytes());
-    key
+    append(listings_by_customer(tenant, customer), campaign.as_str())
 }
 
 /// The index row for a time and a task. Rows behind it are later.
@@ -171,15 +146,7 @@ pub fn newest_first(prefix: Vec<u8>, id: TaskId) -> Vec<u8> {
 
 /// The task with which an index row ends.
 pub fn id_of(key: &[u8]) -> Option<TaskId> {
-    let (_, id) = key.split_at_checked(key.len().checked_sub(8)?)?;
-    Some(TaskId(u64::from_be_bytes(id.try_into().ok()?)))
-}
-
-/// The time in an index row that has one.
-pub fn time_of(key: &[u8]) -> Option<TimeMs> {
-    let (_, end) = key.split_at_checked(key.len().checked_sub(16)?)?;
-    let (time, _) = end.split_at_checked(8)?;
-    Some(TimeMs(u64::from_be_bytes(time.try_into().ok()?)))
+    trailing_u64(key).map(TaskId)
 }
 
 pub fn index_rows(task: &Task) -> Vec<Vec<u8>> {
