@@ -52,7 +52,7 @@ use crate::ids::{
 use crate::ivr::flow::MenuVisit;
 use crate::outbound::task::CallTask;
 use crate::pbx::ring_group::GroupRing;
-use crate::pbx::transfer::{ReceivingAgent, Transfer, TransferProgress};
+use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
 use crate::site::RecordRule;
 use crate::srtp::MediaKind;
@@ -177,6 +177,16 @@ pub enum LegRole {
     Trunk(TrunkName, String),
     /// A supervisor at this extension, who listens to the others and is no party of the talk.
     Supervisor(Extension),
+}
+
+impl LegRole {
+    /// The trunk and the number of a trunk leg.
+    pub(crate) fn trunk(&self) -> Option<(&TrunkName, &str)> {
+        match self {
+            Self::Trunk(name, number) => Some((name, number.as_str())),
+            Self::Caller | Self::Extension(_) | Self::Agent(_) | Self::Supervisor(_) => None,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -600,7 +610,7 @@ impl CallRow {
     }
 
     pub fn is_caller_leg(&self, leg: &LegRow) -> bool {
-        self.caller().is_some_and(|caller| caller.id == leg.id)
+        self.is_first(leg.id)
     }
 
     /// True while phones of the dialled party ring.
@@ -609,18 +619,13 @@ impl CallRow {
     }
 
     pub fn ring_group(&self) -> Option<&GroupRing> {
-        match &self.stage {
-            Stage::Ringing(ringing) => ringing.group.as_ref(),
-            _ => None,
-        }
+        self.ringing()?.group.as_ref()
     }
 
     /// When the current turn of a ring group or Follow Me ends.
     pub fn group_rings_until(&self) -> Option<TimeMs> {
-        match &self.stage {
-            Stage::Ringing(ringing) => ringing.is_list().then_some(ringing.until),
-            _ => None,
-        }
+        let ringing = self.ringing()?;
+        ringing.is_list().then_some(ringing.until)
     }
 
     /// Lets the phones of an extension ring until then at least.
@@ -722,11 +727,7 @@ impl Cause {
 impl CallRow {
     /// The last transfer, without those that failed before the talk was over.
     pub fn last_effective_transfer(&self) -> Option<&Transfer> {
-        self.transfers.iter().rev().find(|one| {
-            let has_failed =
-                matches!(one.progress, TransferProgress::Over(cause) if cause != Cause::NORMAL);
-            !has_failed || one.talk.is_some()
-        })
+        self.transfers.iter().rfind(|one| !one.had_no_effect())
     }
 
     /// True for the party that has begun the call. In a callback that is the agent.

@@ -13,6 +13,7 @@ use super::waiting_line::WaitingLine;
 use crate::breaker::dial::Refunds;
 use crate::call::data::CallData;
 use crate::call::{Caller, SkippedAgent};
+use crate::collections::{remove_member, shrink};
 use crate::ids::{AgentId, CallId, CustomerId, QueueName, RecordingId, TenantId};
 use crate::time::TimeMs;
 
@@ -205,18 +206,11 @@ impl CallbackIndex {
 
     fn drop_turn(&mut self, row: &CallbackRow) {
         let queue = (row.tenant.clone(), row.queue.clone());
-        if let Some(turns) = self.turns.get_mut(&queue) {
-            turns.remove(&(row.order, row.id));
-            if turns.is_empty() {
-                self.turns.remove(&queue);
-            }
-        }
-        if let Some(line) = self.lines.get_mut(&queue) {
+        remove_member(&mut self.turns, &queue, &(row.order, row.id));
+        shrink(&mut self.lines, &queue, |line| {
             line.remove(row.priority, row.since, row.order);
-            if line.is_empty() {
-                self.lines.remove(&queue);
-            }
-        }
+            line.is_empty()
+        });
     }
 
     pub fn by_owner(&self, owner: &CallbackOwnerKey) -> Option<CallId> {

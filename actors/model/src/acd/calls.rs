@@ -7,9 +7,9 @@ use crate::time::TimeMs;
 impl CallRow {
     /// The queue whose agent was the last to pass the caller on.
     pub fn transferred_from_queue(&self) -> Option<&QueueName> {
-        let talks = self.transfers.iter().rev();
-        let mut talks = talks.filter_map(|one| one.talk.as_ref());
-        talks.find_map(|talk| talk.queue.as_ref())
+        self.transferred_talks()
+            .rev()
+            .find_map(|talk| talk.queue.as_ref())
     }
 }
 

@@ -12,6 +12,7 @@ use std::ops::Bound;
 use super::agent::AgentRow;
 use super::assignment::{AgentRank, AgentRankFactors, Precedence, PriorityFactors, agent_rank};
 use super::membership::QueueOverrides;
+use crate::collections::shrink;
 use crate::ids::{AgentId, CallId, QueueName, TeamName, TenantId};
 use crate::limits;
 use crate::site::{AgentSpec, RelaxStep, Site, Strategy};
@@ -385,14 +386,10 @@ impl Dispatch {
                     pool.ranked.remove(&(claim.rank(), claim.order));
                 }
             }
-            AgentSearch::Agent(agent) => {
-                if let Some(calls) = self.meant.get_mut(agent) {
-                    calls.remove(&claim.order);
-                    if calls.is_empty() {
-                        self.meant.remove(agent);
-                    }
-                }
-            }
+            AgentSearch::Agent(agent) => shrink(&mut self.meant, agent, |calls| {
+                calls.remove(&claim.order);
+                calls.is_empty()
+            }),
         }
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use crate::call::reconcile::{Audio, CallObserved};
-use crate::call::{CallRow, ConfirmationTone, DesiredLegState, LegRole, LegRow, ObservedLegState};
+use crate::call::{CallRow, ConfirmationTone, LegRole, LegRow, ObservedLegState};
 use crate::ids::{Extension, LegId, QueueName, TokenId};
 use crate::ivr::speech::Announcement;
 use crate::time::TimeMs;
@@ -71,9 +71,7 @@ impl MonitorMode {
 impl LegRow {
     /// True for a supervisor who hears the call now.
     pub fn listens(&self) -> bool {
-        self.is_monitor()
-            && self.seen == ObservedLegState::Answered
-            && self.want == DesiredLegState::Answer
+        self.is_monitor() && self.is_established()
     }
 }
 
@@ -185,7 +183,7 @@ impl CallRow {
 
     /// True for a party that has called a queue, in this call or in one in which it was before.
     pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
-        let mut talks = self.transfers.iter().filter_map(|one| one.talk.as_ref());
+        let mut talks = self.transferred_talks();
         let has_queued = self.visit.is_some()
             || !self.exits.is_empty()
             || talks.any(|talk| talk.queue.is_some());

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::assignment::PriorityFactors;
 use super::saved_position::count_ahead;
+use crate::collections::remove_member;
 use crate::time::TimeMs;
 
 /// A waiting caller: since when, and the number by arrival.
@@ -26,12 +27,7 @@ impl WaitingLine {
     }
 
     pub fn remove(&mut self, priority: i64, since: TimeMs, order: u64) {
-        if let Some(stands) = self.0.get_mut(&priority) {
-            stands.remove(&(since, order));
-            if stands.is_empty() {
-                self.0.remove(&priority);
-            }
-        }
+        remove_member(&mut self.0, &priority, &(since, order));
     }
 
     pub fn len(&self) -> usize {

@@ -189,7 +189,7 @@ impl CdrRow {
     /// The record of `call`, ended now with `ending`. It speaks of the last queue, or else of the
     /// first talk.
     pub fn from_call(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
-        let before = || call.transfers.iter().filter_map(|one| one.talk.as_ref());
+        let before = || call.transferred_talks();
         let last = Talk::for_call(call, now);
         let talk_ms = before().map(|talk| talk.talk_ms).sum::<u64>() + last.talk_ms;
         let mut queued = before().rev().filter(|talk| talk.queue.is_some());
@@ -306,12 +306,7 @@ impl CdrRow {
     /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there, or an
     /// agent skipped a preview: the other party was never called, and has noticed nothing.
     pub fn is_unanswered_originate(&self) -> bool {
-        let is_own = |leg: &LegRow| match &leg.role {
-            LegRole::Extension(extension) => extension.as_str() == self.from,
-            LegRole::Caller | LegRole::Agent(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
-                false
-            }
-        };
+        let is_own = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(own) if own.as_str() == self.from);
         let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
         is_skipped
             || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
@@ -342,13 +337,7 @@ impl CdrRow {
             .legs
             .iter()
             .filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
-        let legs = legs.filter_map(|leg| match &leg.role {
-            LegRole::Trunk(name, _) => Some((leg.answered_at, name)),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => None,
-        });
+        let legs = legs.filter_map(|leg| Some((leg.answered_at, leg.role.trunk()?.0)));
         let last = legs.max_by_key(|(answered_at, _)| *answered_at);
         let is_answered = self.disposition == Disposition::Answered;
         let went = last.filter(|(answered_at, _)| answered_at.is_some() || !is_answered);
@@ -521,12 +510,10 @@ impl CdrRow {
 
 /// A dialled number without the digits before it that only get a line outside: the number that was called.
 pub(crate) fn strip_access_code<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
-    let called = legs.iter().find_map(|leg| match &leg.role {
-        LegRole::Trunk(_, number) => dialled.ends_with(number.as_str()).then_some(number.len()),
-        LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => {
-            None
-        }
-    });
+    let mut numbers = legs.iter().filter_map(|leg| Some(leg.role.trunk()?.1));
+    let called = numbers
+        .find(|number| dialled.ends_with(*number))
+        .map(str::len);
     let called = called.filter(|length| *length > 0);
     let called = called.and_then(|length| dialled.get(dialled.len().checked_sub(length)?..));
     called.unwrap_or(dialled)

@@ -45,8 +45,7 @@ impl CallRow {
 
     /// True for the caller in a queue or IVR.
     pub fn records_hangup_prompt(&self, leg: LegId) -> bool {
-        self.caller().is_some_and(|caller| caller.id == leg)
-            && (self.is_waiting() || self.ivr().is_some())
+        self.is_first(leg) && (self.is_waiting() || self.ivr().is_some())
     }
 }
 

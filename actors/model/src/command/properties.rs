@@ -77,7 +77,9 @@ impl Command {
                         | super::TaskChange::Pace(_)
                         | super::TaskChange::Agentless(_)
                         | super::TaskChange::Convert { .. }
-                        | super::TaskChange::Blend { .. },
+                        | super::TaskChange::Blend { .. }
+                        | super::TaskChange::ClientOptOut { .. }
+                        | super::TaskChange::ClientOptIn { .. },
                     ),
                 ..
             } => 2,
@@ -87,21 +89,13 @@ impl Command {
             } if wish.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
             Self::Dial { wish, .. } if !wish.data.is_empty() => 2,
-            Self::Act {
-                action: super::Action::SetData { .. },
-                ..
-            } => 2,
-            Self::Crm {
-                change:
-                    super::CrmChange::Task(
-                        super::TaskChange::ClientOptOut { .. }
-                        | super::TaskChange::ClientOptIn { .. },
-                    ),
-                ..
-            } => 2,
+
             Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
             Self::Act {
-                action: super::Action::Leg { .. } | super::Action::Connect { .. },
+                action:
+                    super::Action::SetData { .. }
+                    | super::Action::Leg { .. }
+                    | super::Action::Connect { .. },
                 ..
             } => 2,
             Self::HostTold { host, .. } if !host.pinned.is_empty() => 2,

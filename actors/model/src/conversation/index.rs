@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{ConversationPhase, ConversationRow, Medium, OutboundMessage};
 use crate::acd::dispatch::Dispatch;
 use crate::acd::waiting_line::WaitingLine;
+use crate::collections::{remove_member, shrink};
 use crate::ids::{AccountId, AgentId, InteractionId, QueueName, TenantId};
 use crate::time::TimeMs;
 
@@ -56,13 +57,10 @@ impl ConversationIndex {
 
     pub fn remove(&mut self, row: &ConversationRow) {
         if let Some(owner) = row.owner_id() {
-            shrink(
+            remove_member(
                 &mut self.owned,
                 &(row.tenant.clone(), owner.clone()),
-                |ids| {
-                    ids.remove(&row.id);
-                    ids.is_empty()
-                },
+                &row.id,
             );
         }
         shrink(
@@ -74,31 +72,15 @@ impl ConversationIndex {
             },
         );
         if let Some(visit) = row.queue_entry().filter(|_| row.is_in_line()) {
-            shrink(
-                &mut self.chat_entries,
-                &(row.tenant.clone(), row.queue.clone()),
-                |chats| {
-                    chats.remove(&(visit.entered_at, row.id));
-                    chats.is_empty()
-                },
-            );
-            shrink(
-                &mut self.lines,
-                &((row.tenant.clone(), row.queue.clone()), row.medium()),
-                |line| {
-                    line.remove(visit.priority, visit.since, visit.order);
-                    line.is_empty()
-                },
-            );
+            let queue = (row.tenant.clone(), row.queue.clone());
+            remove_member(&mut self.chat_entries, &queue, &(visit.entered_at, row.id));
+            shrink(&mut self.lines, &(queue, row.medium()), |line| {
+                line.remove(visit.priority, visit.since, visit.order);
+                line.is_empty()
+            });
         }
-        shrink(
-            &mut self.deferred,
-            &(row.tenant.clone(), row.account.clone(), row.queue.clone()),
-            |ids| {
-                ids.remove(&row.id);
-                ids.is_empty()
-            },
-        );
+        let key = (row.tenant.clone(), row.account.clone(), row.queue.clone());
+        remove_member(&mut self.deferred, &key, &row.id);
     }
 
     fn counts_for(&mut self, row: &ConversationRow) -> &mut BTreeMap<(TenantId, AccountId), usize> {
@@ -106,13 +88,6 @@ impl ConversationIndex {
             true => &mut self.parked,
             false => &mut self.open,
         }
-    }
-}
-
-/// Changes an entry, and removes it if `change` reports it empty.
-fn shrink<K: Ord, V>(map: &mut BTreeMap<K, V>, key: &K, change: impl FnOnce(&mut V) -> bool) {
-    if map.get_mut(key).is_some_and(change) {
-        map.remove(key);
     }
 }
 

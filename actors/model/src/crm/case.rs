@@ -24,7 +24,7 @@ pub use self::index::{
     first_due, index_rows, next_timer, read_case,
 };
 pub use self::term::{SlaDuration, SlaUnit};
-use super::customer::{check_fields, check_single_line, check_total_bytes};
+use super::customer::{check_fields, check_single_line, check_total_bytes, text_of};
 use super::field::{FieldSpec, FieldType};
 use super::history::WrittenBy;
 use crate::ids::{
@@ -201,20 +201,17 @@ impl CaseContent {
 
     /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
-        fn text(of: Option<&impl ToString>) -> String {
-            of.map(ToString::to_string).unwrap_or_default()
-        }
         vec![
             ("kind", self.kind.to_string()),
             ("subject", self.subject.clone()),
             ("state", self.state.as_str().to_owned()),
-            ("owner", text(self.owner.as_ref())),
+            ("owner", text_of(self.owner.as_ref())),
             ("step", self.step.clone()),
-            ("due", text(self.due.as_ref())),
-            ("call_back", text(self.call_back.as_ref())),
-            ("customer", text(self.customer.as_ref())),
-            ("client", text(self.client.as_ref())),
-            ("number", text(self.number.as_ref())),
+            ("due", text_of(self.due.as_ref())),
+            ("call_back", text_of(self.call_back.as_ref())),
+            ("customer", text_of(self.customer.as_ref())),
+            ("client", text_of(self.client.as_ref())),
+            ("number", text_of(self.number.as_ref())),
         ]
     }
 }

@@ -106,6 +106,11 @@ pub(super) fn check_single_line(what: &str, text: &str, max: usize) -> Result<()
     Ok(())
 }
 
+/// The text of an optional field; empty if it is unset.
+pub(super) fn text_of(value: Option<&impl ToString>) -> String {
+    value.map(ToString::to_string).unwrap_or_default()
+}
+
 fn count(what: &str, length: usize, max: usize) -> Result<(), String> {
     if length > max {
         return Err(format!("{length} {what}, at most {max} are kept"));
@@ -187,16 +192,15 @@ impl Profile {
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         let numbers: Vec<String> = self.numbers.iter().map(ToString::to_string).collect();
         let tags: Vec<&str> = self.tags.iter().map(String::as_str).collect();
-        let owner = self.owner.as_ref().map(ToString::to_string);
-        let client = self.client.as_ref().map(ToString::to_string);
+
         vec![
             ("id", self.id.to_string()),
             ("name", self.name.clone()),
             ("tier", self.tier.clone().unwrap_or_default()),
             ("tags", tags.join(";")),
             ("number", numbers.join(";")),
-            ("owner", owner.unwrap_or_default()),
-            ("client", client.unwrap_or_default()),
+            ("owner", text_of(self.owner.as_ref())),
+            ("client", text_of(self.client.as_ref())),
         ]
     }
 

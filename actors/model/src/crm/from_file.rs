@@ -95,7 +95,7 @@ fn text_of<'t>(texts: &'t Texts, name: &str) -> &'t str {
     texts.get(name).map_or("", String::as_str)
 }
 
-fn texts(own: Vec<(&'static str, String)>, fields: &Texts) -> Texts {
+pub(super) fn texts(own: Vec<(&'static str, String)>, fields: &Texts) -> Texts {
     let mut all = fields.clone();
     all.extend(own.into_iter().map(|(name, text)| (name.to_owned(), text)));
     all

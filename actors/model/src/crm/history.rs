@@ -67,12 +67,7 @@ impl VersionContent {
             Self::Record(content) => (content.built_in_fields(), &content.fields),
             Self::Case(content) => (content.built_in_fields(), &content.fields),
         };
-        let fields = fields.iter();
-        let mut texts: BTreeMap<String, String> = fields
-            .map(|(name, text)| (name.clone(), text.clone()))
-            .collect();
-        let own = own.into_iter().map(|(name, text)| (name.to_owned(), text));
-        texts.extend(own);
+        let mut texts = super::from_file::texts(own, fields);
         texts.retain(|_, text| !text.is_empty());
         texts
     }

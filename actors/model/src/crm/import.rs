@@ -72,11 +72,7 @@ impl ImportRow {
 /// When the last table that somebody has sent was taken completely, if it has changed anything. Periodic copies do not
 /// count, since they come all day long.
 pub fn last_import(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<TimeMs> {
-    let prefix = keys::imports(tenant);
-    let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_KEPT);
-    let imports = page
-        .iter()
-        .filter_map(|(_, row)| decode_row::<ImportRow>(row));
+    let imports = read_imports(rows, tenant);
     let own =
         imports.filter(|one| !CopyName::is_import_id(&one.id) && one.created + one.updated > 0);
     own.filter_map(|one| one.ended_at).max()
@@ -88,12 +84,21 @@ pub fn is_importing(
     tenant: &TenantId,
     (now, recent_ms): (TimeMs, u64),
 ) -> bool {
-    let prefix = keys::imports(tenant);
-    let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_KEPT);
-    let mut imports = page
-        .iter()
-        .filter_map(|(_, row)| decode_row::<ImportRow>(row));
-    imports.any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
+    read_imports(rows, tenant)
+        .any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
+}
+
+fn read_imports<R: RowsRead + ?Sized>(
+    rows: &R,
+    tenant: &TenantId,
+) -> impl Iterator<Item = ImportRow> {
+    let page = rows.scan(
+        Table::CustomerImport,
+        &keys::imports(tenant),
+        None,
+        limits::IMPORTS_KEPT,
+    );
+    page.into_iter().filter_map(|(_, row)| decode_row(&row))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -121,13 +121,7 @@ impl DataSubject {
             self.owns_number(number)
                 || self.claims(number, call.customer.as_ref(), call.client.as_ref())
         };
-        let is_called = |role: &LegRole| match role {
-            LegRole::Trunk(_, number) => has(number),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => false,
-        };
+        let is_called = |role: &LegRole| role.trunk().is_some_and(|(_, number)| has(number));
         self.matches_caller(call.customer.as_ref(), &call.from)
             || has(&call.from.number)
             || (is_out && has(&call.to))

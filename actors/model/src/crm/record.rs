@@ -8,7 +8,9 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::customer::{check_fields, check_single_line, check_total_bytes, overlay_fields};
+use super::customer::{
+    check_fields, check_single_line, check_total_bytes, overlay_fields, text_of,
+};
 use super::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use super::history::WrittenBy;
 use super::{keys, lead};
@@ -90,12 +92,10 @@ impl RecordContent {
 
     /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
-        let customer = self.customer.as_ref().map(ToString::to_string);
-        let client = self.client.as_ref().map(ToString::to_string);
         vec![
             ("id", self.id.to_string()),
-            ("customer", customer.unwrap_or_default()),
-            ("client", client.unwrap_or_default()),
+            ("customer", text_of(self.customer.as_ref())),
+            ("client", text_of(self.client.as_ref())),
         ]
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::call::cdr::CdrRow;
-use crate::call::{Disposition, LegRole, LegRow};
+use crate::call::{Disposition, LegRow};
 use crate::crm::Direction;
 use crate::ids::ClientName;
 use crate::keys::hash_u64;
@@ -16,13 +16,7 @@ impl CdrRow {
             .legs
             .iter()
             .filter(|leg| leg.external.is_none())
-            .find_map(|leg| match &leg.role {
-                LegRole::Trunk(_, number) => Some(number.as_str()),
-                LegRole::Caller
-                | LegRole::Extension(_)
-                | LegRole::Agent(_)
-                | LegRole::Supervisor(_) => None,
-            });
+            .find_map(|leg| Some(leg.role.trunk()?.1));
         match dialled {
             _ if !is_out => &self.from,
             Some(number) => number,

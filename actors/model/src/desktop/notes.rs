@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
 
 use crate::attribution::Attribution;
+use crate::collections::push_bounded;
 use crate::crm::OfferResult;
 use crate::ids::AgentId;
 use crate::limits;
@@ -207,10 +208,7 @@ impl WrapUpSummary {
                 if self.outcomes.last().is_some_and(is_same) {
                     return false;
                 }
-                if self.outcomes.len() >= limits::OUTCOMES_PER_CALL {
-                    self.outcomes.remove(0);
-                }
-                self.outcomes.push(outcome);
+                push_bounded(&mut self.outcomes, limits::OUTCOMES_PER_CALL, outcome);
             }
             SummaryEntry::MissingOutcome(_) if self.outcomes.len() >= limits::OUTCOMES_PER_CALL => {
                 return false;
@@ -220,10 +218,7 @@ impl WrapUpSummary {
             SummaryEntry::Guide(way) => return self.write_guide(way),
             SummaryEntry::Skipped(skipped) => {
                 self.skipped_fields.retain(|one| one.agent != skipped.agent);
-                if self.skipped_fields.len() >= limits::NOTES_PER_CALL {
-                    self.skipped_fields.remove(0);
-                }
-                self.skipped_fields.push(skipped);
+                push_bounded(&mut self.skipped_fields, limits::NOTES_PER_CALL, skipped);
             }
             SummaryEntry::Answer(answer) => {
                 let before = self.answer.replace(answer);
@@ -240,10 +235,7 @@ impl WrapUpSummary {
         if !is_open(&given) && self.secrets.last().is_some_and(is_open) {
             self.secrets.pop();
         }
-        if self.secrets.len() >= limits::SECRETS_PER_CALL {
-            self.secrets.remove(0);
-        }
-        self.secrets.push(given);
+        push_bounded(&mut self.secrets, limits::SECRETS_PER_CALL, given);
     }
 
     fn write_note(&mut self, note: TalkNote) -> bool {
@@ -256,10 +248,7 @@ impl WrapUpSummary {
             Some(place) => self.notes[place].text = note.text,
             None if note.text.is_empty() => return false,
             None => {
-                if self.notes.len() >= limits::NOTES_PER_CALL {
-                    self.notes.remove(0);
-                }
-                self.notes.push(note);
+                push_bounded(&mut self.notes, limits::NOTES_PER_CALL, note);
             }
         }
         true
@@ -275,10 +264,7 @@ impl WrapUpSummary {
             Some(place) => self.guides[place] = way,
             None if way.answers.is_empty() => return false,
             None => {
-                if self.guides.len() >= limits::GUIDES_PER_CALL {
-                    self.guides.remove(0);
-                }
-                self.guides.push(way);
+                push_bounded(&mut self.guides, limits::GUIDES_PER_CALL, way);
             }
         }
         true

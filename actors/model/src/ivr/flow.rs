@@ -24,6 +24,7 @@ use self::record::RecordPhase;
 use self::secure_dtmf::SecureDtmfPrompt;
 use crate::call::data::Variables;
 use crate::call::{Cause, Disposition, LegRole};
+use crate::collections::push_bounded;
 use crate::ids::{ClientName, HoursName};
 use crate::ivr::speech::{Announcement, CallFailure, DtmfDigit, Language};
 use crate::ivr::text::{SpokenPart, SpokenText};
@@ -499,10 +500,7 @@ impl ScriptRun {
             IvrTarget::To(Target::Script(script)) if script.is_ivr() => {
                 let script = version_of(&mut self.canaries, Some(&self.script), script.clone());
                 let from = std::mem::replace(&mut self.script, script);
-                if self.before.len() >= limits::SCRIPTS_BACK {
-                    self.before.remove(0);
-                }
-                self.before.push(from);
+                push_bounded(&mut self.before, limits::SCRIPTS_BACK, from);
                 None
             }
             IvrTarget::To(target) => return Some(IvrAction::Leaves(target.clone())),

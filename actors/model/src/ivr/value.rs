@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::number_rules::{NUMBER, NumberRules};
 use super::numerals::{NUMBER_MAX, built_in_rules};
 use super::speech::{Language, PromptToken};
-use crate::limits;
+use crate::{limits, named_enum};
 
 /// How a value is said.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +49,14 @@ impl ValueKind {
     }
 }
 
-/// A currency whose words are recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Currency {
-    Usd,
-    Eur,
-    Cny,
+named_enum! {
+    /// A currency whose words are recorded.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Currency {
+        Usd = "usd",
+        Eur = "eur",
+        Cny = "cny",
+    }
 }
 
 /// How amounts name their currency.
@@ -104,17 +106,6 @@ impl ValueKind {
         match self {
             Self::Money(_) => &["usd", "eur", "cny"],
             Self::Text | Self::Digits | Self::Number | Self::Date | Self::Time => &[],
-        }
-    }
-}
-
-impl Currency {
-    /// The name of the rules for amounts in it.
-    fn rules(self) -> &'static str {
-        match self {
-            Self::Usd => "usd",
-            Self::Eur => "eur",
-            Self::Cny => "cny",
         }
     }
 }
@@ -263,7 +254,7 @@ fn money<'t>(rules: &NumberRules<'t>, text: &str, usual: Option<Currency>) -> Op
     let (behind, amount) = split_sign(amount);
     let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
-    let set = named.or(usual).map_or(MONEY, Currency::rules);
+    let set = named.or(usual).map_or(MONEY, Currency::as_str);
     let words = rules.spell_out(set, whole * 100 + cents)?;
     if before || behind {
         return rules.spell_negative(&words);

@@ -59,9 +59,7 @@ impl NodeAlarm {
             &mut self.what,
             &mut self.next,
         ] {
-            if text.len() > limits::CONDITION_TEXT_BYTES {
-                text.truncate(text.floor_char_boundary(limits::CONDITION_TEXT_BYTES));
-            }
+            text.truncate(text.floor_char_boundary(limits::CONDITION_TEXT_BYTES));
         }
         self
     }

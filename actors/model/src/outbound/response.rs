@@ -118,10 +118,7 @@ impl ResponseCounts {
             add(&mut self.converted, task.is_converted());
             if let Some(variant) = &response.variant {
                 let funnel = self.variants.entry(variant.clone()).or_default();
-                add(
-                    &mut funnel.attempted,
-                    !task.attempts.is_empty() || response.message.is_some(),
-                );
+                add(&mut funnel.attempted, task.is_attempted());
                 add(&mut funnel.reached, task.is_reached);
                 add(&mut funnel.converted, task.is_converted());
             }

@@ -75,26 +75,21 @@ impl FeatureCode {
         if site.pages.contains_key(digits) {
             return Some(Self::Page(digits.to_owned()));
         }
-        if !codes.intercom.is_empty()
-            && let Some(to) = digits.strip_prefix(codes.intercom.as_str())
-        {
+        // An empty code is disabled.
+        let after = |code: &str| digits.strip_prefix(code).filter(|_| !code.is_empty());
+        let extension = |of: &str| (!of.is_empty()).then(|| Extension::from(of));
+        if let Some(to) = after(&codes.intercom) {
             return Some(Self::Intercom(to.into()));
         }
         if let Some((when, _, to)) = codes.parse_forward(digits) {
             let to = Some(to).filter(|to| !to.is_empty());
             return Some(Self::Forward(when, to.map(str::to_owned)));
         }
-        if let Some(of) = Some(&codes.pickup).filter(|code| !code.is_empty())
-            && let Some(of) = digits.strip_prefix(of.as_str())
-        {
-            let of = Some(of).filter(|of| !of.is_empty());
-            return Some(Self::PickUp(of.map(Extension::from)));
+        if let Some(of) = after(&codes.pickup) {
+            return Some(Self::PickUp(extension(of)));
         }
-        if let Some(of) = Some(&codes.messages).filter(|code| !code.is_empty())
-            && let Some(of) = digits.strip_prefix(of.as_str())
-        {
-            let of = Some(of).filter(|of| !of.is_empty());
-            return Some(Self::Messages(of.map(Extension::from)));
+        if let Some(of) = after(&codes.messages) {
+            return Some(Self::Messages(extension(of)));
         }
         match digits {
             "" => None,

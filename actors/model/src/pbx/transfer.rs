@@ -202,13 +202,13 @@ impl CallRow {
             .max(self.returned_at)
     }
 
+    pub(crate) fn transferred_talks(&self) -> impl DoubleEndedIterator<Item = &Talk> {
+        self.transfers.iter().filter_map(|one| one.talk.as_ref())
+    }
+
     /// The last talk of an agent who is in this call, or has passed its caller on.
     pub fn talk_of(&self, agent: &AgentId, now: TimeMs) -> Talk {
-        let ended = self
-            .transfers
-            .iter()
-            .rev()
-            .filter_map(|one| one.talk.as_ref());
+        let ended = self.transferred_talks().rev();
         let mut own = ended.filter(|talk| talk.agent.as_ref() == Some(agent));
         match own.next() {
             Some(talk) if self.agent.as_ref() != Some(agent) => talk.clone(),
@@ -218,8 +218,8 @@ impl CallRow {
 
     /// True when an agent who talked here has passed the caller on.
     pub fn was_transferred_by(&self, agent: &AgentId) -> bool {
-        let mut ended = self.transfers.iter().filter_map(|one| one.talk.as_ref());
-        ended.any(|talk| talk.agent.as_ref() == Some(agent))
+        self.transferred_talks()
+            .any(|talk| talk.agent.as_ref() == Some(agent))
     }
 
     /// The queue to which the caller goes back when this leg ends with `cause`: the phone of the

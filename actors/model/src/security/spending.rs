@@ -12,6 +12,7 @@ use strowger_types::named_enum;
 
 use crate::call::reconcile::Audio;
 use crate::call::{CallRow, Cause, LegRow};
+use crate::collections::push_bounded;
 use crate::ids::{CallId, ClientName, Extension, LegId, TenantId, TrunkName};
 use crate::limits;
 use crate::site::Periods;
@@ -272,10 +273,7 @@ impl SpendingRow {
     }
 
     pub fn record_hit(&mut self, hit: LimitHit) {
-        if self.hits.len() >= limits::LIMIT_HITS {
-            self.hits.remove(0);
-        }
-        self.hits.push(hit);
+        push_bounded(&mut self.hits, limits::LIMIT_HITS, hit);
     }
 
     /// The calls that an alarm is about: those that limits have refused or ended within the last hour. None

@@ -1,16 +1,14 @@
 //! Failure treatment: the methods of the call's row.
 
-use crate::call::{CallRow, DesiredLegState, ObservedLegState};
+use crate::call::CallRow;
 use crate::ivr::speech::Language;
 use crate::site::Site;
 
 impl CallRow {
     pub fn needs_failure_treatment(&self) -> bool {
-        let is_answered = self.caller().is_some_and(|leg| {
-            self.is_served_leg(leg)
-                && leg.seen == ObservedLegState::Answered
-                && leg.want == DesiredLegState::Answer
-        });
+        let is_answered = self
+            .caller()
+            .is_some_and(|leg| self.is_served_leg(leg) && leg.is_established());
         // A campaign agent sees the result on screen, and an announcement would delay the next call.
         let is_campaign_agent =
             self.task.is_some() && self.from.extension.is_some() && self.transfers.is_empty();

@@ -7,6 +7,7 @@ use strowger_types::named_enum;
 
 use super::index::{CaseSubset, for_each_case};
 use super::{Case, NOBODY};
+use crate::crm::customer::text_of;
 use crate::ports::RowsRead;
 use crate::site::Site;
 use crate::time::TimeMs;
@@ -40,10 +41,7 @@ impl CountBy {
                 let owner = content.owner.as_ref();
                 owner.map_or_else(|| NOBODY.to_owned(), ToString::to_string)
             }
-            Self::Client => {
-                let client = content.client.as_ref();
-                client.map(ToString::to_string).unwrap_or_default()
-            }
+            Self::Client => text_of(content.client.as_ref()),
         }
     }
 }

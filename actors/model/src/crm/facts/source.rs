@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use super::{CASE, CONTACT, CustomerFacts, NEWEST, TASK, fields_of, happened, newest_of};
 use crate::conversation::Medium;
 use crate::crm::case::{Case, CaseState};
+use crate::crm::customer::text_of;
 use crate::crm::field::{FieldSpec, FieldType, FieldValue, find_spec};
 use crate::crm::formula::{
     Date, FormulaSchema, FormulaSource, Number, Span, Type, Value, ZonedClock,
@@ -111,14 +112,6 @@ impl FormulaSource for RecordFacts<'_> {
         let fields = fields_of(self.facts.site, &self.record.content.kind);
         Some(happened(fields, self.record))
     }
-
-    fn for_each_record(
-        &self,
-        _kind: &str,
-        _most: usize,
-        _take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
-    }
 }
 
 /// A case for which a customer waits, or did.
@@ -159,14 +152,6 @@ impl FormulaSource for CaseFacts<'_> {
     fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.case.opened_at))
     }
-
-    fn for_each_record(
-        &self,
-        _kind: &str,
-        _most: usize,
-        _take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
-    }
 }
 
 impl CaseFacts<'_> {
@@ -181,10 +166,6 @@ impl CaseFacts<'_> {
         let field = find_spec(&spec.fields, name)?;
         field.form.parse(content.fields.get(name)?)
     }
-}
-
-fn text_of(value: Option<&impl ToString>) -> String {
-    value.map(ToString::to_string).unwrap_or_default()
 }
 
 impl FormulaSource for Task {
@@ -213,14 +194,6 @@ impl FormulaSource for Task {
     fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.made_at))
     }
-
-    fn for_each_record(
-        &self,
-        _kind: &str,
-        _most: usize,
-        _take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
-    }
 }
 
 impl FormulaSource for Interaction {
@@ -245,14 +218,6 @@ impl FormulaSource for Interaction {
 
     fn occurred_at(&self) -> Option<Date> {
         Some(Date::Time(self.at))
-    }
-
-    fn for_each_record(
-        &self,
-        _kind: &str,
-        _most: usize,
-        _take: &mut dyn FnMut(&dyn FormulaSource),
-    ) {
     }
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use super::date::{DatePart, ZonedClock};
 use super::lexer::quote_identifier;
 use super::value::{Value, quoted};
+use crate::named_enum;
 use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,30 +51,23 @@ pub(super) struct Comparison {
     pub right: ExprNode,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CompareOp {
-    Equal,
-    Unequal,
-    Less,
-    AtMost,
-    More,
-    AtLeast,
-    Contains,
-    BeginsWith,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(super) enum CompareOp {
+        Equal = "==",
+        Unequal = "!=",
+        Less = "<",
+        AtMost = "<=",
+        More = ">",
+        AtLeast = ">=",
+        Contains = "contains",
+        BeginsWith = "begins with",
+    }
 }
 
 impl fmt::Display for CompareOp {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::Equal => "==",
-            Self::Unequal => "!=",
-            Self::Less => "<",
-            Self::AtMost => "<=",
-            Self::More => ">",
-            Self::AtLeast => ">=",
-            Self::Contains => "contains",
-            Self::BeginsWith => "begins with",
-        })
+        out.write_str(self.as_str())
     }
 }
 
@@ -90,22 +84,19 @@ pub(super) struct ArithStep {
     pub part: ExprNode,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ArithOp {
-    Plus,
-    Minus,
-    Times,
-    Over,
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(super) enum ArithOp {
+        Plus = "+",
+        Minus = "-",
+        Times = "*",
+        Over = "/",
+    }
 }
 
 impl fmt::Display for ArithOp {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::Plus => "+",
-            Self::Minus => "-",
-            Self::Times => "*",
-            Self::Over => "/",
-        })
+        out.write_str(self.as_str())
     }
 }
 
@@ -157,26 +148,14 @@ pub(super) struct AggregateExpr {
     pub only: Option<ExprNode>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AggregateFn {
-    Count,
-    Sum,
-    First,
-    Last,
-}
-
-impl AggregateFn {
-    pub const ALL: [(&'static str, Self); 4] = [
-        ("count", Self::Count),
-        ("sum", Self::Sum),
-        ("first", Self::First),
-        ("last", Self::Last),
-    ];
-}
-
-fn name_of<T: PartialEq>(table: &[(&'static str, T)], wanted: &T) -> &'static str {
-    let found = table.iter().find(|(_, known)| known == wanted);
-    found.map_or("", |(name, _)| name)
+named_enum! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(super) enum AggregateFn {
+        Count = "count",
+        Sum = "sum",
+        First = "first",
+        Last = "last",
+    }
 }
 
 /// How close the words of a part belong together, the closest last. A part needs brackets within one that is
@@ -285,14 +264,17 @@ impl fmt::Display for ExprNode {
                 write!(out, "if {when} then {then} else {otherwise}")
             }
             Expr::Call(function, given) => {
-                let name = name_of(&Function::ALL, function);
+                let found = Function::ALL
+                    .into_iter()
+                    .find(|(_, known)| known == function);
+                let name = found.map_or("", |(name, _)| name);
                 write!(out, "{name}({})", row(given, Bond::Choice, ", "))
             }
             Expr::Records(records) => {
                 write!(
                     out,
                     "{}({}",
-                    name_of(&AggregateFn::ALL, &records.fold),
+                    records.fold.as_str(),
                     records.qualified_name()
                 )?;
                 if let Some(only) = &records.only {

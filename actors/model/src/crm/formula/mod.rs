@@ -57,7 +57,13 @@ pub trait FormulaSource {
 
     /// Shows the records of a kind that belong to this one, the newest first. It ends after `most` of them:
     /// those behind do not count, and reading them for each function of a formula could take minutes.
-    fn for_each_record(&self, kind: &str, most: usize, take: &mut dyn FnMut(&dyn FormulaSource));
+    fn for_each_record(
+        &self,
+        _kind: &str,
+        _most: usize,
+        _take: &mut dyn FnMut(&dyn FormulaSource),
+    ) {
+    }
 }
 
 /// The names that the formulas of a site can use.

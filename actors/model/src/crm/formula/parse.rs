@@ -22,18 +22,6 @@ pub(super) struct ParsedFormula {
 
 type Read = Result<ExprNode, FormulaError>;
 
-/// Signs that compare.
-const TESTS: [(&str, CompareOp); 6] = [
-    ("==", CompareOp::Equal),
-    ("!=", CompareOp::Unequal),
-    ("<", CompareOp::Less),
-    ("<=", CompareOp::AtMost),
-    (">", CompareOp::More),
-    (">=", CompareOp::AtLeast),
-];
-const SUM: [(&str, ArithOp); 2] = [("+", ArithOp::Plus), ("-", ArithOp::Minus)];
-const PRODUCT: [(&str, ArithOp); 2] = [("*", ArithOp::Times), ("/", ArithOp::Over)];
-
 /// The advice where a value is missing.
 const A_VALUE: &str = "add a field, a number or a quoted string";
 
@@ -209,30 +197,30 @@ impl Parser<'_> {
     }
 
     fn either(&mut self) -> Read {
-        let at = self.at();
-        let first = self.all()?;
-        if !self.next_is_word("or") {
-            return Ok(first);
-        }
-        let mut parts = vec![first];
-        while self.take_word("or") {
-            parts.push(self.all()?);
-        }
-        let expr = Expr::Either(parts);
-        Ok(ExprNode { at, expr })
+        self.joined("or", Self::all, Expr::Either)
     }
 
     fn all(&mut self) -> Read {
+        self.joined("and", Self::negation, Expr::All)
+    }
+
+    /// One operand, or several with `word` between them.
+    fn joined(
+        &mut self,
+        word: &str,
+        read: fn(&mut Self) -> Read,
+        join: fn(Vec<ExprNode>) -> Expr,
+    ) -> Read {
         let at = self.at();
-        let first = self.negation()?;
-        if !self.next_is_word("and") {
+        let first = read(self)?;
+        if !self.next_is_word(word) {
             return Ok(first);
         }
         let mut parts = vec![first];
-        while self.take_word("and") {
-            parts.push(self.negation()?);
+        while self.take_word(word) {
+            parts.push(read(self)?);
         }
-        let expr = Expr::All(parts);
+        let expr = join(parts);
         Ok(ExprNode { at, expr })
     }
 
@@ -284,9 +272,10 @@ impl Parser<'_> {
     }
 
     fn take_test(&mut self) -> Result<Option<CompareOp>, FormulaError> {
-        let sign = TESTS.into_iter().find(|(sign, _)| self.next_is_sign(sign));
-        if let Some((_, test)) = sign {
-            self.pass();
+        if let Some(test) = CompareOp::ALL
+            .into_iter()
+            .find(|test| self.take_sign(test.as_str()))
+        {
             return Ok(Some(test));
         }
         if self.take_word("contains") {
@@ -326,20 +315,19 @@ impl Parser<'_> {
     }
 
     fn sum(&mut self) -> Read {
-        self.chain(SUM, Self::product)
+        self.chain([ArithOp::Plus, ArithOp::Minus], Self::product)
     }
 
     fn product(&mut self) -> Read {
-        self.chain(PRODUCT, Self::signed)
+        self.chain([ArithOp::Times, ArithOp::Over], Self::signed)
     }
 
     /// Parts with these signs between them.
-    fn chain(&mut self, signs: [(&str, ArithOp); 2], read: fn(&mut Self) -> Read) -> Read {
+    fn chain(&mut self, signs: [ArithOp; 2], read: fn(&mut Self) -> Read) -> Read {
         let at = self.at();
         let first = read(self)?;
         let mut steps = Vec::new();
-        while let Some((_, sign)) = signs.into_iter().find(|(sign, _)| self.next_is_sign(sign)) {
-            self.pass();
+        while let Some(sign) = signs.into_iter().find(|sign| self.take_sign(sign.as_str())) {
             let part = read(self)?;
             steps.push(ArithStep { sign, part });
         }
@@ -477,13 +465,12 @@ impl Parser<'_> {
 
     /// A function, behind its name in small letters and the bracket.
     fn call(&mut self, at: usize, name: &str) -> Read {
-        let mut folds = AggregateFn::ALL.into_iter();
-        if let Some((_, fold)) = folds.find(|(known, _)| *known == name) {
+        if let Some(fold) = AggregateFn::from_name(name) {
             return self.records(at, name, fold);
         }
         let mut functions = Function::ALL.into_iter();
         let Some((_, function)) = functions.find(|(known, _)| *known == name) else {
-            let folds = AggregateFn::ALL.into_iter().map(|(known, _)| known);
+            let folds = AggregateFn::ALL.into_iter().map(AggregateFn::as_str);
             let known = folds.chain(Function::ALL.into_iter().map(|(known, _)| known));
             let next = match nearest(name, known.clone()) {
                 Some(near) => format!("did you mean `{near}`?"),

@@ -1,6 +1,7 @@
 //! A voice bot session: the methods of the call's row.
 
 use crate::call::CallRow;
+use crate::collections::push_bounded;
 use crate::ivr::flow::bot::{BotSession, BotStatus};
 use crate::limits;
 
@@ -14,13 +15,14 @@ impl CallRow {
     pub fn open_bot_session(&mut self) {
         let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
         if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
-            if visit.bots.len() >= limits::ANSWERS_PER_MENU {
-                visit.bots.remove(0);
-            }
-            visit.bots.push(BotSession {
-                bot,
-                status: BotStatus::Connecting,
-            });
+            push_bounded(
+                &mut visit.bots,
+                limits::ANSWERS_PER_MENU,
+                BotSession {
+                    bot,
+                    status: BotStatus::Connecting,
+                },
+            );
         }
     }
 }

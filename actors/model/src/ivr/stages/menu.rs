@@ -5,6 +5,7 @@ use crate::call::stage::{Ivr, SpokenAnswer, Stage};
 use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
+use crate::collections::push_bounded;
 use crate::ids::BlobId;
 use crate::ivr::flow::record::RecordPhase;
 use crate::ivr::flow::{IvrAction, MenuVisit, ScriptRun};
@@ -147,18 +148,19 @@ impl CallRow {
         let Some((script, party)) = script.zip(party) else {
             return false;
         };
-        if self.menus.len() >= limits::MENUS_PER_CALL {
-            self.menus.remove(0);
-        }
-        self.menus.push(MenuVisit {
-            script: script.clone(),
-            party,
-            from: now,
-            to: None,
-            keys: Vec::new(),
-            collects: false,
-            bots: Vec::new(),
-        });
+        push_bounded(
+            &mut self.menus,
+            limits::MENUS_PER_CALL,
+            MenuVisit {
+                script: script.clone(),
+                party,
+                from: now,
+                to: None,
+                keys: Vec::new(),
+                collects: false,
+                bots: Vec::new(),
+            },
+        );
         true
     }
 }

@@ -40,7 +40,7 @@ impl StageView for SecureDtmf {
 
 impl SecureDtmf {
     pub fn is_party(&self, call: &CallRow, leg: LegId) -> bool {
-        leg == self.far || call.caller().is_some_and(|first| first.id == leg)
+        leg == self.far || call.is_first(leg)
     }
 
     /// How long the exchange waits for a key behind the question, ms. `None` once there is a result.

@@ -135,10 +135,7 @@ impl CallRow {
                 ..Conference::default()
             });
         }
-        match &mut self.stage {
-            Stage::Conference(conference) => Some(conference),
-            _ => None,
-        }
+        self.conference_mut()
     }
 
     /// A party of the talk goes on at another phone.
