@@ -108,6 +108,7 @@ pub struct CallbackRow {
     /// the customer is dialled if the agent presses a key.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_talked: bool,
+    /// The data of the original call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: CallData,
     /// It was offered in outage mode, so its queue needs no callback settings.

@@ -17,6 +17,7 @@ pub struct OutageRow {
     /// Derived from the filters, so that repeating a command updates its outage.
     pub id: String,
     pub tenant: TenantId,
+    /// Filter by queue.
     pub queues: BTreeSet<QueueName>,
     /// Filter by dialled number, as the site writes it.
     pub numbers: BTreeSet<String>,

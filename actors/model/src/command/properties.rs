@@ -89,7 +89,6 @@ impl Command {
             } if wish.email.is_some() => 2,
             Self::CallArrived(arrived) if !arrived.data.is_empty() => 2,
             Self::Dial { wish, .. } if !wish.data.is_empty() => 2,
-
             Self::TokenCreate { spec, .. } if spec.is_client_admin || spec.is_client_agent() => 2,
             Self::Act {
                 action:

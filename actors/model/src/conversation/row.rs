@@ -62,6 +62,7 @@ pub enum ConversationPhase {
     Closed(TimeMs, CloseReason),
     /// Waiting for the other side, since this time.
     Pending(TimeMs),
+    /// Snoozed until this time.
     Snoozed(TimeMs),
 }
 

@@ -192,7 +192,6 @@ impl Profile {
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         let numbers: Vec<String> = self.numbers.iter().map(ToString::to_string).collect();
         let tags: Vec<&str> = self.tags.iter().map(String::as_str).collect();
-
         vec![
             ("id", self.id.to_string()),
             ("name", self.name.clone()),

@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::keys::hash_u64;
-
 use super::{Customer, Profile, Record, RecordContent};
+use crate::keys::hash_u64;
 
 /// Begins the names of columns among the hashes of a customer, which has those of periodic copies as well.
 const COLUMN: &str = "=";

@@ -50,7 +50,7 @@ impl ValueKind {
 }
 
 named_enum! {
-    /// A currency whose words are recorded.
+    /// A currency whose words are recorded, named after its number rules.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Currency {
         Usd = "usd",

@@ -21,10 +21,7 @@ pub enum VoicemailPrompt {
     /// To the owner: type the PIN.
     Pin,
     /// To the owner: how many messages there are.
-    Count {
-        new: u16,
-        heard: u16,
-    },
+    Count { new: u16, heard: u16 },
     /// To the owner: the next message is from this number; empty if it is not known.
     From(String),
     /// To the owner: which keys there are for a message.
@@ -55,11 +52,13 @@ pub enum VoicemailPrompt {
     Kept,
     /// The digit for the options menu.
     OptionsChoice,
+    /// The options menu.
     Options,
     /// A reminder of the temporary greeting.
     TemporaryActive,
     /// The digit that deletes the temporary greeting.
     TemporaryChoice,
+    /// Asks for a new PIN.
     NewPin,
     /// Asks for it again.
     RepeatPin,

@@ -53,7 +53,6 @@ impl SegmentationRound {
             &standing.segments,
             &site.timezone,
         ));
-
         Self {
             rules: hash_u64(&rules),
             day: site.clock(now).day(Date::Time(now)),

@@ -15,13 +15,11 @@ impl CallRow {
     pub fn open_bot_session(&mut self) {
         let bot = self.ivr().and_then(|ivr| ivr.bot.clone());
         if let Some((bot, visit)) = bot.zip(self.menus.last_mut()) {
+            let status = BotStatus::Connecting;
             push_bounded(
                 &mut visit.bots,
                 limits::ANSWERS_PER_MENU,
-                BotSession {
-                    bot,
-                    status: BotStatus::Connecting,
-                },
+                BotSession { bot, status },
             );
         }
     }

@@ -148,19 +148,16 @@ impl CallRow {
         let Some((script, party)) = script.zip(party) else {
             return false;
         };
-        push_bounded(
-            &mut self.menus,
-            limits::MENUS_PER_CALL,
-            MenuVisit {
-                script: script.clone(),
-                party,
-                from: now,
-                to: None,
-                keys: Vec::new(),
-                collects: false,
-                bots: Vec::new(),
-            },
-        );
+        let visit = MenuVisit {
+            script: script.clone(),
+            party,
+            from: now,
+            to: None,
+            keys: Vec::new(),
+            collects: false,
+            bots: Vec::new(),
+        };
+        push_bounded(&mut self.menus, limits::MENUS_PER_CALL, visit);
         true
     }
 }
