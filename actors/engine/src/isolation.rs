@@ -131,8 +131,6 @@ impl Engine {
     }
 
     pub(crate) fn clear_quarantine(&mut self) {
-        while let Some(kind) = self.state.quarantine.keys().next().cloned() {
-            self.state.quarantine.remove(&kind);
-        }
+        self.state.quarantine.remove_if(|_, _| true);
     }
 }

@@ -223,7 +223,8 @@ impl ExchangeMachine {
             return reply;
         }
         let reply = engine.apply_encoded(rows, &proposal.command);
-        if let Some(person) = engine.take_erased_subject() {
+        // Stored replies may still name a person whose last row was just erased.
+        if let Some(person) = engine.state.batch.forgotten.take() {
             self.forget(rows, &person);
         }
         let reply = encode_reply(&reply);

@@ -22,11 +22,7 @@ pub(crate) fn shrink<K: Ord, V>(
 }
 
 /// Removes a member from the set under `key`, and the set with its last member.
-pub(crate) fn remove_member<K: Ord, T: Ord>(
-    map: &mut BTreeMap<K, BTreeSet<T>>,
-    key: &K,
-    member: &T,
-) {
+pub fn remove_member<K: Ord, T: Ord>(map: &mut BTreeMap<K, BTreeSet<T>>, key: &K, member: &T) {
     shrink(map, key, |members| {
         members.remove(member);
         members.is_empty()

@@ -9,7 +9,7 @@ pub mod breaker;
 pub mod call;
 pub mod clients;
 pub mod cluster;
-mod collections;
+pub mod collections;
 pub mod command;
 pub mod conversation;
 pub mod crm;

@@ -15,15 +15,18 @@ use std::collections::BTreeSet;
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::agent::AgentRow;
+use strowger_model::acd::callback::CallbackRow;
+use strowger_model::acd::dispatch::AgentPool;
 use strowger_model::acd::shift::ShiftRow;
 use strowger_model::call::reconcile::CallObserved;
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, LegTarget};
 use strowger_model::command::Rejection;
+use strowger_model::desktop::session::LastTalk;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName, TenantKey};
 use strowger_model::limits;
 use strowger_model::security::user::PinHash;
-use strowger_model::site::{QueueSpec, Script};
+use strowger_model::site::{AgentSpec, QueueSpec, Script};
 use strowger_model::time::TimeMs;
 
 use crate::State;
@@ -57,6 +60,24 @@ impl State {
     /// An agent's row, or the rejection for an unknown agent.
     pub fn known_agent(&self, key: &TenantKey<AgentId>) -> Result<&AgentRow, Rejection> {
         self.agents.get(key).ok_or_else(|| unknown_agent(key))
+    }
+
+    pub fn agent_spec(&self, (tenant, id): &TenantKey<AgentId>) -> Option<&AgentSpec> {
+        self.site(tenant)?.agents.get(id)
+    }
+
+    pub fn last_talk_of(&self, key: &TenantKey<AgentId>) -> Option<&LastTalk> {
+        self.agents.get(key)?.workplace.last.as_ref()
+    }
+
+    /// The agents who serve a queue's calls at this step of its rule.
+    pub fn pool_at(&self, queue: &TenantKey<QueueName>, step: usize) -> Option<&AgentPool> {
+        self.dispatch.pool(self.dispatch.pool_of(queue, step)?)
+    }
+
+    /// The callback for which a call was placed.
+    pub fn callback_of_call(&self, id: CallId) -> Option<&CallbackRow> {
+        self.callbacks.get(&self.calls.get(&id)?.callback?)
     }
 
     /// The extension at which an agent is seated.

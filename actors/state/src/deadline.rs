@@ -72,6 +72,10 @@ impl State {
         }
     }
 
+    pub fn set_deadline_in(&mut self, after_ms: u64, deadline: Deadline) {
+        self.set_deadline(self.meta.now.plus(after_ms), deadline);
+    }
+
     pub fn cancel_deadline(&mut self, due: TimeMs, deadline: Deadline) {
         let entry = (due, deadline);
         if self.deadlines.remove(&entry) {

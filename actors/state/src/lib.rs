@@ -56,6 +56,7 @@ use strowger_model::call::CallRow;
 use strowger_model::cluster::address::{AddressRow, NodeRow};
 use strowger_model::cluster::meta::MetaRow;
 use strowger_model::cluster::orphaned_leg::OrphanedLegRow;
+use strowger_model::command::Rejection;
 use strowger_model::conversation::index::ConversationIndex;
 use strowger_model::conversation::sms::SmsPartsRow;
 use strowger_model::conversation::{AccountRow, ConversationRow};
@@ -407,6 +408,14 @@ impl State {
 
     pub fn site(&self, tenant: &TenantId) -> Option<&Arc<Site>> {
         self.sites.get(tenant).map(|row| &row.site)
+    }
+
+    /// # Errors
+    ///
+    /// [`Rejection::NotFound`] if the tenant has no site.
+    pub fn known_site(&self, tenant: &TenantId) -> Result<&Arc<Site>, Rejection> {
+        self.site(tenant)
+            .ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))
     }
 
     /// The sites of all tenants, for use after the borrow of the state has ended.

@@ -173,7 +173,7 @@ impl Writer<'_> {
 
     /// The row at `key`, what this entry wrote included.
     pub fn read<T: DeserializeOwned>(&self, table: Table, key: &[u8]) -> Option<T> {
-        decode_row(&self.rows.get(table, key)?)
+        read_row(self.rows, table, key)
     }
 
     pub fn delete(&mut self, table: Table, key: &[u8]) {
@@ -316,4 +316,9 @@ pub fn timer_of(key: &[u8]) -> Option<(TimeMs, Deadline)> {
     let (due, deadline) = key.split_at_checked(8)?;
     let due = TimeMs(u64::from_be_bytes(due.try_into().ok()?));
     Some((due, strowger_model::encoding::decode(deadline).ok()?))
+}
+
+/// The row at `key`; `None` if it is missing or unreadable.
+pub fn read_row<T: DeserializeOwned>(rows: &dyn Rows, table: Table, key: &[u8]) -> Option<T> {
+    decode_row(&rows.get(table, key)?)
 }

@@ -127,6 +127,19 @@ impl<R: StateRow> RowTable<R> {
         Some(row)
     }
 
+    /// Removes the rows for which `predicate` holds.
+    pub fn remove_if(&mut self, predicate: impl Fn(&R::Key, &R) -> bool) {
+        for key in self.keys_if(predicate) {
+            self.remove(&key);
+        }
+    }
+
+    /// The keys of the rows for which `predicate` holds, in order, for use after the borrow of the state has ended.
+    pub fn keys_if(&self, predicate: impl Fn(&R::Key, &R) -> bool) -> Vec<R::Key> {
+        let rows = self.rows.iter().filter(|(key, row)| predicate(key, row));
+        rows.map(|(key, _)| key.clone()).collect()
+    }
+
     /// Replaces a row with one that the rules need not look at, or removes it.
     pub(crate) fn replace_quietly(&mut self, key: &R::Key, new: Option<R>) {
         match (new, self.get_mut_quietly(key)) {

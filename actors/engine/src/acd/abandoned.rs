@@ -12,7 +12,6 @@ use strowger_model::call::{CallRow, Caller, Cause, Disposition, LegRole};
 use strowger_model::command::Rejection;
 use strowger_model::ids::{CallId, CustomerId, TenantId};
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 
 use crate::Engine;
 
@@ -41,18 +40,13 @@ impl Engine {
         let answered = answered.map(|leg| self.party_at(call, leg).number);
         let numbers: Vec<String> = answered.chain([call.to.clone()]).collect();
         let customer = cdr.customer.as_ref();
-        let is_reached = |row: &&AbandonedCallerRow| {
+        self.state.unreached.remove_if(|_, row| {
             let is_told = call.from.is_authenticated() || !row.from.is_authenticated();
             row.tenant == call.tenant
                 && row.is_resolved_by(cdr.client.as_ref(), cdr.queue.as_ref())
                 && (row.matches_caller(customer, &numbers)
                     || is_told && row.matches_caller(None, &claimed))
-        };
-        let reached = self.state.unreached.values().filter(is_reached);
-        let reached: Vec<CallId> = reached.map(|row| row.id).collect();
-        for id in reached {
-            self.state.unreached.remove(&id);
-        }
+        });
     }
 
     fn gave_up(&mut self, call: &CallRow, cdr: &CdrRow) {
@@ -122,13 +116,9 @@ impl Engine {
     }
 
     pub(crate) fn remove_abandoned(&mut self, tenant: &TenantId, customer: &CustomerId) {
-        let own = self.state.unreached.values();
-        let own =
-            own.filter(|row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
-        let own: Vec<CallId> = own.map(|row| row.id).collect();
-        for id in own {
-            self.state.unreached.remove(&id);
-        }
+        self.state
+            .unreached
+            .remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
     }
 
     /// Puts a caller who gave up among the callbacks of the queue, behind those who wait there.
@@ -166,11 +156,7 @@ impl Engine {
                 "there are too many callbacks".to_owned(),
             ));
         }
-        let fields = [
-            ("queue", Value::from(queue.as_str())),
-            ("number", number.as_str().into()),
-        ];
-        self.event("callback.taken", id, fields);
+        self.emit_callback_taken(id, queue, number);
         let (now, order) = (self.state.meta.now, self.mint_id());
         self.state.callbacks.insert(CallbackRow {
             order,

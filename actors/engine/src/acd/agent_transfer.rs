@@ -69,7 +69,7 @@ impl Engine {
             return None;
         }
         let key = (call.tenant.clone(), self.agent_of_leg(call, leg)?);
-        let spec = self.site(&key.0)?.agents.get(&key.1)?;
+        let spec = self.agent_spec(&key)?;
         let is_member = self
             .state
             .agents

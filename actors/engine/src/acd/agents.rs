@@ -2,6 +2,7 @@
 
 use strowger_model::acd::agent::{AgentActivity, AgentState, MISSED};
 use strowger_model::call::{CallRow, Cause};
+use strowger_model::collections::remove_member;
 use strowger_model::command::Rejection;
 use strowger_model::conversation::WakeTopic;
 use strowger_model::deadline::Deadline;
@@ -94,10 +95,7 @@ impl Engine {
     /// Signs an agent out and back to the site's extension, where the next sign-in by
     /// feature code is expected; a live call goes on.
     pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
-        let site = self.site(&key.0);
-        let home = site
-            .and_then(|site| site.agents.get(&key.1))
-            .and_then(|spec| spec.extension.clone());
+        let home = self.agent_spec(key).and_then(|spec| spec.extension.clone());
         self.recheck_station_recordings(key);
         self.leave_station(key);
         let agent = self.state.agents.get_mut(key);
@@ -240,11 +238,7 @@ impl Engine {
     ) -> Result<(), Rejection> {
         self.check_waits(tenant, call)?;
         self.set_queue_priority(call, weight);
-        let visit = self
-            .state
-            .calls
-            .get(&call)
-            .and_then(|row| row.visit.as_ref());
+        let visit = self.state.calls.visit(call);
         let shown = visit.map_or(0, |visit| visit.priority).to_string();
         self.event("call.prioritized", call, [("weight", shown.into())]);
         Ok(())
@@ -430,12 +424,7 @@ impl Engine {
             return;
         };
         self.wake_watchers(&station);
-        if let Some(agents) = self.state.stations.get_mut(&station) {
-            agents.remove(&key.1);
-            if agents.is_empty() {
-                self.state.stations.remove(&station);
-            }
-        }
+        remove_member(&mut self.state.stations, &station, &key.1);
     }
 
     /// Says in an event, once, when the state shown of a touched agent has changed.

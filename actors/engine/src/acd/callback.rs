@@ -66,6 +66,11 @@ impl Engine {
         }
     }
 
+    pub(crate) fn emit_callback_taken(&mut self, id: CallId, queue: &QueueName, number: &str) {
+        let fields = [("queue", queue.as_str().into()), ("number", number.into())];
+        self.event("callback.taken", id, fields);
+    }
+
     pub(crate) fn drop_callback(&mut self, id: CallId) -> Option<CallbackRow> {
         let row = self.state.callbacks.remove(&id)?;
         self.state.callback_index.remove(&row);

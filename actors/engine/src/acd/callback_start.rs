@@ -7,7 +7,6 @@ use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
 use strowger_model::ids::{AgentId, CallId, HoursName, QueueName, TenantKey};
 use strowger_model::ivr::speech::Announcement;
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 use strowger_model::security::tenure::NameKind;
 use strowger_model::site::{CallbackOrder, Site};
 
@@ -64,11 +63,7 @@ impl Engine {
         self.dequeue_call(id, Disposition::CallbackTaken);
         let ending = (Disposition::CallbackTaken, Cause::NORMAL);
         self.announce_and_hang_up(id, (language, Announcement::CallbackKept), ending);
-        let fields = [
-            ("queue", Value::from(row.queue.as_str())),
-            ("number", row.from.number.as_str().into()),
-        ];
-        self.event("callback.taken", id, fields);
+        self.emit_callback_taken(id, &row.queue, &row.from.number);
         if !stands {
             // In a flow before, the caller may have left a message for another queue. One call is enough, and that
             // message stays in its mailbox.

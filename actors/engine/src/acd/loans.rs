@@ -90,7 +90,7 @@ impl Engine {
 
     pub(crate) fn end_loan(&mut self, key: &TenantKey<AgentId>, queue: &QueueName) -> Option<()> {
         self.state.agents.get_mut(key)?.loans.remove(queue)?;
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let spec = self.agent_spec(key);
         if !spec.is_some_and(|spec| spec.queues.contains(queue)) {
             self.state.agents.get_mut(key)?.memberships.remove(queue);
         }

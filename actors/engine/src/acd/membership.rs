@@ -86,7 +86,7 @@ impl Engine {
     pub(crate) fn prune_memberships(&mut self) {
         let mut stale = Vec::new();
         for (key, agent) in &self.state.agents {
-            let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+            let spec = self.agent_spec(key);
             for queue in agent.memberships.keys() {
                 if !agent.queues(spec).any(|own| own == queue) {
                     stale.push((key.clone(), queue.clone()));

@@ -24,6 +24,7 @@ use strowger_model::security::access::{Role, TokenRow};
 use strowger_model::site::MonitoringVisibility;
 
 use crate::Engine;
+use crate::call::legs::make_fork_room;
 
 impl Engine {
     /// Lets a supervisor listen to a call at this extension, or take part in another way than before.
@@ -108,9 +109,7 @@ impl Engine {
     fn ring_listener(&mut self, id: CallId, listener: CallMonitor, targets: Vec<LegTarget>) {
         let (at, mode) = (listener.at.clone(), listener.mode);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-                call.prune_unanswered_legs();
-            }
+            make_fork_room(call);
             call.listeners.push(listener);
         }
         for target in targets {
@@ -210,10 +209,11 @@ impl Engine {
     /// more.
     pub(crate) fn revoke_monitoring(&mut self, token: Option<TokenId>) {
         let is_own = |one: &CallMonitor| one.token == token && !one.by.is_empty();
-        let calls = self.state.calls.values();
-        let calls = calls.filter(|call| call.listeners.iter().any(is_own));
-        let calls: Vec<CallId> = calls.map(|call| call.id).collect();
-        for id in calls {
+        for id in self
+            .state
+            .calls
+            .keys_if(|_, call| call.listeners.iter().any(is_own))
+        {
             self.let_listeners_go(id, |_, one| is_own(one));
         }
     }
@@ -404,8 +404,7 @@ impl Engine {
             let until = leg.started_at.plus(limits::LISTENER_RING_MS);
             leg.is_monitor() && is_ringing_leg(leg) && until <= now
         };
-        let call = self.state.calls.get(&id);
-        let late = call.into_iter().flat_map(|call| &call.legs);
+        let late = self.state.calls.legs(id);
         let late: Vec<LegId> = late.filter(|leg| is_late(leg)).map(|leg| leg.id).collect();
         for leg in late {
             self.mark_ending(id, leg, Cause::NO_ANSWER);

@@ -15,7 +15,7 @@ use strowger_model::call::{
     Offer, SkippedAgent,
 };
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantKey};
+use strowger_model::ids::{AgentId, BlobId, CallId, LegId, QueueName, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::statistics::tally::Fact;
@@ -171,7 +171,7 @@ impl Engine {
         let station = station.filter(|station| !self.is_station_unreachable(station));
         let seated = station.map(|station| self.extension_targets(&station));
         let mut targets = seated.unwrap_or_default();
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let spec = self.agent_spec(key);
         let fixed = spec.and_then(|spec| spec.contact.as_ref());
         let fixed = fixed.filter(|_| targets.is_empty()).into_iter();
         let further = spec.into_iter().flat_map(|spec| &spec.devices);
@@ -229,8 +229,7 @@ impl Engine {
         search: &AgentSearch,
         agents: &[AgentId],
     ) -> Option<RoutingExplanation> {
-        let pool = self.state.dispatch.pool_of(&wish.queue, wish.step);
-        let pool = pool.and_then(|pool| self.state.dispatch.pool(pool))?;
+        let pool = self.pool_at(&wish.queue, wish.step)?;
         self.explain_assignment(pool, call, wish, search, agents)
     }
 
@@ -439,6 +438,27 @@ impl Engine {
         let fields = [("agent", Value::from(key.1.as_str()))];
         self.event("call.missed", call.id, fields);
         self.count_missed(key, max);
+    }
+
+    /// The announcement that agents hear before they hear a caller of the queue.
+    pub(crate) fn whisper_announcement(&self, queue: &TenantKey<QueueName>) -> Option<BlobId> {
+        self.queue_spec(queue)?.agent_announcement
+    }
+
+    pub(crate) fn queue_and_position(&self, id: CallId) -> Option<(TenantKey<QueueName>, u64)> {
+        let call = self.state.calls.get(&id)?;
+        let place = self.queue_position(call)?;
+        let queue = call.visit.as_ref()?.queue.clone();
+        Some(((call.tenant.clone(), queue), place))
+    }
+
+    pub(crate) fn cancel_offers(&mut self, id: CallId) {
+        let visit = self.state.calls.visit(id);
+        let offers = visit.into_iter().flat_map(|visit| &visit.offers);
+        let offered: Vec<AgentId> = offers.map(|offer| offer.agent.clone()).collect();
+        for agent in &offered {
+            self.end_offer(id, agent);
+        }
     }
 }
 

@@ -65,11 +65,7 @@ impl Engine {
         &mut self,
         queue: &TenantKey<QueueName>,
     ) -> Result<(), Rejection> {
-        let pool = self
-            .state
-            .dispatch
-            .pool_of(queue, 0)
-            .and_then(|id| self.state.dispatch.pool(id));
+        let pool = self.pool_at(queue, 0);
         let pool = pool.ok_or_else(|| Rejection::NotFound(format!("queue {}", queue.1)))?;
         let agents: Vec<AgentId> = pool.members.union(&pool.unfit).cloned().collect();
         for agent in agents {
@@ -100,7 +96,7 @@ impl Engine {
         login: QueueLogin,
     ) -> Result<(), Rejection> {
         let agent = self.state.known_agent(key)?;
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let spec = self.agent_spec(key);
         let (is_signed_in, needs_loan) =
             (agent.signed_in, !agent.queues(spec).any(|own| own == queue));
         if needs_loan
@@ -247,7 +243,7 @@ impl Engine {
     }
 
     fn queues_joined_by(&self, key: &TenantKey<AgentId>) -> Vec<QueueName> {
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let spec = self.agent_spec(key);
         let agent = self.state.agents.get(key).filter(|agent| agent.signed_in);
         agent
             .into_iter()

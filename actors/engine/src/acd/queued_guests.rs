@@ -55,8 +55,7 @@ impl Engine {
             .is_some()
         {
             for wait_ms in [limits::SILENT_LOOK_MS, limits::UNHEARD_MS] {
-                self.state
-                    .set_deadline(self.state.meta.now.plus(wait_ms), Deadline::Call(id));
+                self.set_deadline_in(wait_ms, Deadline::Call(id));
             }
         }
     }

@@ -1,8 +1,9 @@
-//! Relaxes a waiting caller's skill requirements and agent preference as time passes.
+//! Which agents may serve a waiting caller as time passes: the route wait, skill requirements and agent preference.
 
 use strowger_model::call::QueueEntry;
+use strowger_model::command::Rejection;
 use strowger_model::deadline::Deadline;
-use strowger_model::ids::CallId;
+use strowger_model::ids::{CallId, QueueName, TenantId, TenantKey};
 use strowger_model::operations::event::Value;
 
 use crate::Engine;
@@ -26,8 +27,7 @@ impl Engine {
             return;
         };
         let queue = (row.tenant.clone(), visit.queue.clone());
-        let pool = self.state.dispatch.pool_of(&queue, visit.step);
-        let pool = pool.and_then(|pool| self.state.dispatch.pool(pool));
+        let pool = self.pool_at(&queue, visit.step);
         let serves = visit
             .preferred
             .as_ref()
@@ -71,5 +71,32 @@ impl Engine {
         let step = u64::try_from(step).unwrap_or(u64::MAX);
         let fields = [("step", Value::from(step)), ("skills", rule.into())];
         self.event("call.relaxed", call, fields);
+    }
+
+    /// Adjunct routing: holds a caller who has just entered `queue`, if it has a route wait, so that an application
+    /// can select another destination.
+    pub(crate) fn start_route_wait(&mut self, call: CallId, queue: &TenantKey<QueueName>) {
+        let wait_ms = self.queue_spec(queue).map_or(0, |spec| spec.route_wait_ms);
+        if wait_ms == 0 {
+            return;
+        }
+        let until = self.state.meta.now.plus(wait_ms);
+        if let Some(visit) = self.queue_entry_mut(call) {
+            visit.route_until = Some(until);
+        }
+        self.state.set_deadline(until, Deadline::Call(call));
+    }
+
+    /// Releases a queued call to the queue's agents.
+    pub(crate) fn end_route_wait(
+        &mut self,
+        tenant: &TenantId,
+        call: CallId,
+    ) -> Result<(), Rejection> {
+        self.check_waits(tenant, call)?;
+        if let Some(visit) = self.queue_entry_mut(call) {
+            visit.route_until = None;
+        }
+        Ok(())
     }
 }

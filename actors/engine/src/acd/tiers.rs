@@ -76,12 +76,9 @@ impl Engine {
         let queue = (row.tenant.clone(), visit.queue.clone());
         let of_queue = || self.queue_spec(&queue).map_or(0, |spec| spec.sticky_ms);
         let sticky_ms = self.preferred_agent_wait_ms(row).unwrap_or_else(of_queue);
-        let pool = self.state.dispatch.pool_of(&queue, visit.step);
-        let serves = pool
-            .and_then(|pool| self.state.dispatch.pool(pool))
-            .is_some_and(|pool| {
-                pool.working.contains(agent) && self.skill_filter(pool, call)(agent)
-            });
+        let serves = self.pool_at(&queue, visit.step).is_some_and(|pool| {
+            pool.working.contains(agent) && self.skill_filter(pool, call)(agent)
+        });
         if sticky_ms == 0 || !serves || visit.missed_by(agent).is_some() {
             return false;
         }

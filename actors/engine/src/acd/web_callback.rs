@@ -12,14 +12,12 @@ use strowger_model::ids::{CallId, TrunkName};
 use strowger_model::keys::tenant_key;
 use strowger_model::limits;
 use strowger_model::number::E164;
-use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{AccountSpec, Site};
 use strowger_state::State;
+use strowger_state::store::read_row;
 
 use crate::Engine;
-
-const DAY_MS: u64 = 86_400_000;
 
 impl Engine {
     /// Queues the callback. A number that already has one keeps it, which also makes retries safe.
@@ -58,11 +56,7 @@ impl Engine {
         let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
         let customer = customers.find(|one| one.is_visible_to(site.client_of_queue(&spec.queue)));
         let (id, now) = (CallId(self.mint_id()), self.state.meta.now);
-        let fields = [
-            ("queue", Value::from(spec.queue.as_str())),
-            ("number", from.number.as_str().into()),
-        ];
-        self.event("callback.taken", id, fields);
+        self.emit_callback_taken(id, &spec.queue, &from.number);
         self.state.callbacks.insert(CallbackRow {
             customer: customer.map(|one| one.profile.id),
             ..CallbackRow::new(
@@ -130,11 +124,9 @@ impl Engine {
             tenant_key(&request.tenant, request.account.as_str()),
             self.state.meta.now,
         );
-        let mut log: WebCallbackLog = self
-            .writer(rows)
-            .read(Table::WebCallback, &key)
-            .unwrap_or_default();
-        log.requests.retain(|(at, _)| now.since(*at) < DAY_MS);
+        let mut log: WebCallbackLog = read_row(rows, Table::WebCallback, &key).unwrap_or_default();
+        log.requests
+            .retain(|(at, _)| now.since(*at) < limits::DAY_MS);
         let [high, low, ..] = *blake3::hash(request.number.to_string().as_bytes()).as_bytes();
         let digest = u16::from_be_bytes([high, low]);
         if log.requests.len() >= per_day || self.state.callbacks.len() >= limits::CALLBACKS {

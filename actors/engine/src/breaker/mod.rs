@@ -2,7 +2,6 @@
 
 pub(crate) mod admission;
 mod bots;
-mod callbacks;
 mod pacing;
 pub(crate) mod runs;
 pub(crate) mod transitions;

@@ -143,12 +143,7 @@ impl Engine {
 
     /// Drops the breakers of removed trunks and of bots that no campaign uses, and probes the other trunks.
     pub(crate) fn reconcile_breakers(&mut self, site: &Site) {
-        let keys = self
-            .state
-            .breakers
-            .keys()
-            .filter(|key| key.0 == site.tenant);
-        for key in keys.cloned().collect::<Vec<_>>() {
+        for key in self.state.breakers.keys_if(|key, _| key.0 == site.tenant) {
             match &key.1 {
                 CallProvider::Trunk(name) if site.trunks.contains_key(name) => {
                     self.expedite_probe(&(key.0.clone(), name.clone()));

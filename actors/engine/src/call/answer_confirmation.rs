@@ -15,19 +15,10 @@ use crate::call::stages::handler;
 impl Engine {
     /// Holds back the answer of a leg. `None` if it needs no confirmation.
     pub(crate) fn await_confirmation(&mut self, id: CallId, leg: LegId) -> Option<()> {
-        self.state
-            .calls
-            .get(&id)?
-            .leg(leg)?
-            .external
-            .as_ref()?
-            .confirm?;
-        let row = self.state.calls.get_mut(&id)?.leg_mut(leg)?;
+        self.state.calls.leg(id, leg)?.external.as_ref()?.confirm?;
+        let row = self.state.calls.leg_mut(id, leg)?;
         row.external.as_mut()?.connected_at = row.answered_at.take();
-        self.state.set_deadline(
-            self.state.meta.now.plus(limits::CONFIRM_ANSWER_MS),
-            Deadline::Call(id),
-        );
+        self.set_deadline_in(limits::CONFIRM_ANSWER_MS, Deadline::Call(id));
         Some(())
     }
 
@@ -40,8 +31,7 @@ impl Engine {
     ) -> Option<()> {
         self.state
             .calls
-            .get(&id)?
-            .leg(leg)
+            .leg(id, leg)
             .filter(|row| row.is_confirmation_digit(digit))?;
         if digit.as_char() == ACCEPT {
             let now = self.state.meta.now;

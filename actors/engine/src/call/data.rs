@@ -1,12 +1,14 @@
-//! Attaches what a flow collected to its call, and passes it on in a transfer.
+//! Call data: what a flow collected or a CTI application sets, and how it is passed on in a transfer.
 
-use strowger_model::call::data::{failed_verification, is_private};
+use strowger_model::call::data::{Variables, failed_verification, is_private};
+use strowger_model::command::Rejection;
 use strowger_model::conversation::{ConversationParty, MessageContent, OutboundMessage};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
-use strowger_model::ids::{AccountId, CallId, CustomerId};
+use strowger_model::ids::{AccountId, CallId, CustomerId, TenantId};
 use strowger_model::ivr::flow::ScriptRun;
 use strowger_model::ivr::flow::lookup::CALLER;
+use strowger_model::limits;
 use strowger_model::ports::Rows;
 use strowger_model::site::Attribute;
 
@@ -130,5 +132,42 @@ impl Engine {
             variables.append(&mut call.data.variables);
             call.data.variables = variables;
         }
+    }
+
+    /// Sets variables of a live call, and removes those with an empty value.
+    pub(crate) fn set_call_data(
+        &mut self,
+        tenant: &TenantId,
+        id: CallId,
+        data: Variables,
+    ) -> Result<(), Rejection> {
+        let call = self
+            .state
+            .calls
+            .get_mut_quietly(&id)
+            .filter(|call| call.tenant == *tenant && !call.recorded);
+        let call = call.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
+        let merge = |variables: &mut Variables| {
+            for (name, value) in &data {
+                match value.is_empty() {
+                    true => variables.remove(name),
+                    false => variables.insert(name.clone(), value.clone()),
+                };
+            }
+        };
+        let mut variables = call.data.variables.clone();
+        merge(&mut variables);
+        if variables.len() > limits::CALL_VARIABLES.max(call.data.variables.len()) {
+            return Err(Rejection::Conflict(format!(
+                "{id} would have more than {} variables",
+                limits::CALL_VARIABLES
+            )));
+        }
+        call.data.variables = variables;
+        // The next step of a flow replaces the call's variables with its own.
+        if let Some(values) = call.flow_values_mut() {
+            merge(values);
+        }
+        Ok(())
     }
 }

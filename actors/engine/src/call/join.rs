@@ -23,7 +23,7 @@ use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
 use strowger_state::State;
 
 use crate::Engine;
-use crate::call::legs::{host_part, is_conference_invite};
+use crate::call::legs::{host_part, is_conference_invite, make_fork_room};
 use crate::pbx::transfer::TransferMode;
 
 /// These two parties cannot be connected.
@@ -302,8 +302,7 @@ impl Engine {
             let payer = State::payer(&consult, old);
             let paid =
                 payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
-            let call = self.state.calls.get_mut(&id);
-            if let Some(leg) = call.and_then(|call| call.leg_mut(old.id)) {
+            if let Some(leg) = self.state.calls.leg_mut(id, old.id) {
                 (leg.want, leg.started_at) = (DesiredLegState::Alert, now);
                 leg.forwarded = old.forwarded.clone().or(paid);
             }
@@ -417,9 +416,7 @@ impl Engine {
         {
             call.transfers.remove(failed);
         }
-        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.prune_unanswered_legs();
-        }
+        make_fork_room(call);
         call.transfers.push(transfer);
         let fields = [("by", Value::from(by.number.as_str())), ("to", to.into())];
         self.event("call.transferred", id, fields);

@@ -37,7 +37,7 @@ impl Engine {
         let target = self.state.calls.get(&to)?;
         // Its audio stays where it is, unless another node takes the leg.
         let address = Some(at).filter(|at| target.owner == owner && target.address != *at);
-        let copy = self.state.calls.get_mut(&from)?.leg_mut(leg)?;
+        let copy = self.state.calls.leg_mut(from, leg)?;
         (copy.seen, copy.want) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
         let still_rings = old.target.is_some() && old.seen == ObservedLegState::Fresh;
         let cause = if still_rings {

@@ -18,8 +18,7 @@ impl Engine {
         let row = self
             .state
             .calls
-            .get_mut(&id)?
-            .leg_mut(leg)
+            .leg_mut(id, leg)
             .filter(|row| row.is_established())?;
         row.recovery_until = Some(until);
         let was_held = std::mem::replace(&mut row.held, true);
@@ -36,7 +35,7 @@ impl Engine {
         leg: LegId,
         store_dialog: impl FnOnce(&mut LegRow),
     ) -> Option<()> {
-        let row = self.state.calls.get_mut(&id)?.leg_mut(leg)?;
+        let row = self.state.calls.leg_mut(id, leg)?;
         store_dialog(row);
         (row.recovery_until, row.held) = (None, row.held_here);
         let is_resumed = !row.held;
@@ -62,13 +61,13 @@ impl Engine {
         leg: LegId,
         cause: Cause,
     ) -> Option<Cause> {
-        let row = self.state.calls.get(&id)?.leg(leg)?;
+        let row = self.state.calls.leg(id, leg)?;
         let has_expired =
             row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
         if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
             return None;
         }
-        self.state.calls.get_mut(&id)?.leg_mut(leg)?.want = DesiredLegState::Answer;
+        self.state.calls.leg_mut(id, leg)?.want = DesiredLegState::Answer;
         Some(Cause::SILENCE)
     }
 }

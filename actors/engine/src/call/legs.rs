@@ -7,8 +7,10 @@ use strowger_model::call::{
 use strowger_model::command::CallArrived;
 use strowger_model::ids::{AgentId, CallId, LegId};
 use strowger_model::limits;
+use strowger_model::operations::event::Value;
 use strowger_model::pbx::calls::is_ringing_leg;
 use strowger_model::site::RecordRule;
+use strowger_model::srtp::MediaKind;
 use strowger_model::time::TimeMs;
 use strowger_state::State;
 
@@ -47,6 +49,20 @@ impl Engine {
             client,
             placed_by,
             ..CallRow::new(id, arrived, now, stage)
+        }
+    }
+
+    pub(crate) fn set_stage(&mut self, id: CallId, stage: Stage) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = stage;
+        }
+    }
+
+    /// Enters a stage that plays audio to the first leg, which is therefore answered.
+    pub(crate) fn answer_in_stage(&mut self, id: CallId, stage: Stage) {
+        if let Some(call) = self.state.calls.get_mut(&id) {
+            call.stage = stage;
+            call.answer_first_leg();
         }
     }
 
@@ -95,6 +111,17 @@ impl Engine {
         }
     }
 
+    pub(crate) fn end_legs(
+        &mut self,
+        id: CallId,
+        cause: Cause,
+        predicate: impl Fn(&LegRow) -> bool,
+    ) {
+        for leg in self.state.calls.legs_mut(id).filter(|leg| predicate(leg)) {
+            leg.want = DesiredLegState::End(cause);
+        }
+    }
+
     pub(crate) fn record_join(&mut self, id: CallId, other: Option<CallId>) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.joined = other;
@@ -122,9 +149,14 @@ impl Engine {
 
     /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
     pub(crate) fn cancel_conference_invites(&mut self, id: CallId) {
-        let legs = self.state.calls.legs_mut(id);
-        for leg in legs.filter(|leg| is_conference_invite(leg)) {
-            leg.want = DesiredLegState::End(Cause::CANCELLED);
+        self.end_legs(id, Cause::CANCELLED, is_conference_invite);
+    }
+
+    /// Records whether a leg's media is encrypted.
+    pub(crate) fn set_media_kind(&mut self, id: CallId, leg: LegId, media: MediaKind) {
+        let leg = self.state.calls.leg_mut(id, leg);
+        if let Some(leg) = leg.filter(|leg| leg.is_live()) {
+            leg.media = media;
         }
     }
 }
@@ -136,4 +168,16 @@ pub(crate) fn host_part(uri: &str) -> &str {
 
 pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
     is_ringing_leg(leg) && !leg.is_monitor()
+}
+
+/// Prunes the unanswered legs if the row has no room to fork the call to every phone of one more party.
+pub(crate) fn make_fork_room(call: &mut CallRow) {
+    if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
+        call.prune_unanswered_legs();
+    }
+}
+
+/// The fields of `call.arrived` and `call.dialled`.
+pub(crate) fn endpoints(from: &str, to: &str) -> [(&'static str, Value); 2] {
+    [("from", from.into()), ("to", to.into())]
 }

@@ -9,7 +9,6 @@ use strowger_model::call::{
 use strowger_model::command::{CallArrived, DelayedObservation, Observation, Rejection, Reply};
 use strowger_model::ids::{CallId, HoursName, LegId};
 use strowger_model::ivr::speech::DtmfDigit;
-use strowger_model::operations::event::Value;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::ports::Rows;
 use strowger_model::site::Site;
@@ -18,6 +17,7 @@ use strowger_model::time::TimeMs;
 use strowger_state::State;
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 use crate::call::stages::handler;
 use crate::pbx::transfer::TransferMode;
 
@@ -131,11 +131,11 @@ impl Engine {
     }
 
     fn emit_arrival(&mut self, call: &CallRow) {
-        let fields = [
-            ("from", Value::from(call.from.number.as_str())),
-            ("to", Value::from(call.to.as_str())),
-        ];
-        self.event("call.arrived", call.id, fields);
+        self.event(
+            "call.arrived",
+            call.id,
+            endpoints(&call.from.number, &call.to),
+        );
     }
 
     fn admit_call(
@@ -263,7 +263,7 @@ impl Engine {
                 Observation::KeyPressed { leg, key } => self.digit_received(id, leg, key),
                 Observation::LegSilent { leg, other_than } => {
                     self.record_failed_address(id, leg, other_than);
-                    let row = self.state.calls.get(&id).and_then(|call| call.leg(leg));
+                    let row = self.state.calls.leg(id, leg);
                     if row.is_some_and(|row| row.external.is_some()) {
                         self.attempt_timed_out(id, leg);
                     } else if let Some(stage) = self.stage_of(id, leg) {
@@ -347,7 +347,7 @@ impl Engine {
         if self.handle_confirmation_digit(id, leg, key).is_some() {
             return;
         }
-        let caller = self.state.calls.get(&id).and_then(CallRow::caller);
+        let caller = self.state.calls.caller(id);
         let is_callers = caller.is_some_and(|caller| caller.id == leg);
         let stage = self.stage_of(id, leg).filter(|_| is_callers);
         if let Some(stage) = stage.filter(|_| !self.handle_recording_opt_out(id, key)) {
@@ -382,8 +382,7 @@ impl Engine {
 
     fn leg_answered(&mut self, id: CallId, leg_id: LegId, answered: Answered) {
         let now = self.state.meta.now;
-        let call = self.state.calls.get(&id);
-        let Some(leg) = call.and_then(|call| call.leg(leg_id)) else {
+        let Some(leg) = self.state.calls.leg(id, leg_id) else {
             return;
         };
         if leg.is_recovering() {
@@ -395,8 +394,7 @@ impl Engine {
         if leg.seen != ObservedLegState::Fresh || is_late {
             return;
         }
-        let call = self.state.calls.get_mut(&id);
-        let Some(leg) = call.and_then(|call| call.leg_mut(leg_id)) else {
+        let Some(leg) = self.state.calls.leg_mut(id, leg_id) else {
             return;
         };
         leg.seen = ObservedLegState::Answered;
@@ -513,10 +511,7 @@ impl Engine {
         if !self.is_leg_live(id, leg_id) {
             return;
         }
-        let Some(call) = self.state.calls.get_mut(&id) else {
-            return;
-        };
-        let Some(leg) = call.leg_mut(leg_id) else {
+        let Some(leg) = self.state.calls.leg_mut(id, leg_id) else {
             return;
         };
         // A session that is only refreshed does not end a hold by command.
@@ -530,9 +525,7 @@ impl Engine {
     }
 
     fn is_leg_live(&self, id: CallId, leg: LegId) -> bool {
-        let call = self.state.calls.get(&id);
-        let leg = call.and_then(|call| call.leg(leg));
-        leg.is_some_and(LegRow::is_live)
+        self.state.calls.leg(id, leg).is_some_and(LegRow::is_live)
     }
 
     fn stage_of(&self, id: CallId, leg: LegId) -> Option<Stage> {

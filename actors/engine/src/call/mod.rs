@@ -13,5 +13,4 @@ mod party_events;
 mod redirect;
 mod segments;
 mod send_dtmf;
-mod set_data;
 pub(crate) mod stages;

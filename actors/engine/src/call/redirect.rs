@@ -6,13 +6,13 @@ use strowger_model::call::{
 };
 use strowger_model::ids::{CallId, Extension, LegId};
 use strowger_model::ivr::flow::IvrAction;
-use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::calls::is_ringing_leg;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::site::Target;
 
 use crate::Engine;
+use crate::call::legs::make_fork_room;
 use crate::ivr::stages::bot::internal_target;
 
 impl Engine {
@@ -31,9 +31,7 @@ impl Engine {
         let (is_waiting, run) = (call.is_waiting(), call.ivr().map(|ivr| ivr.run.clone()));
         self.event("call.redirected", id, [("to", Value::from(to))]);
         if let Some(call) = self.state.calls.get_mut(&id) {
-            if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-                call.prune_unanswered_legs();
-            }
+            make_fork_room(call);
             call.return_path.clear();
             (call.returned_at, call.redirected_to) = (now, Some(to.to_owned()));
             (call.forward, call.outside, call.paced_since) = (None, None, None);

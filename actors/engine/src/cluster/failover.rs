@@ -69,17 +69,16 @@ impl Engine {
     /// that nobody else could go on with stays until that is over, and one that no other node
     /// can have stays altogether.
     pub(crate) fn evacuate_draining_nodes(&mut self) {
-        let leaving = self
+        for node in self
             .state
             .nodes
-            .values()
-            .filter(|node| node.up && node.is_leaving());
-        let leaving: Vec<NodeId> = leaving.map(|node| node.id).collect();
-        for node in leaving {
+            .keys_if(|_, node| node.up && node.is_leaving())
+        {
             self.evacuate_calls(node, None);
-            let held = self.state.addresses.values();
-            let held = held.filter(|row| row.holder == Some(node) && !self.is_pinned(row.address));
-            let held: Vec<IpAddr> = held.map(|row| row.address).collect();
+            let held = self
+                .state
+                .addresses
+                .keys_if(|_, row| row.holder == Some(node) && !self.is_pinned(row.address));
             let mut moved = false;
             for address in held {
                 // A call being cleared has its outcome already, and the next holder of the address
@@ -175,12 +174,7 @@ impl Engine {
             if let LegRole::Agent(agent) = &leg.role {
                 self.end_offer(id, agent);
             }
-            if let Some(row) = self
-                .state
-                .calls
-                .get_mut(&id)
-                .and_then(|row| row.leg_mut(leg.id))
-            {
+            if let Some(row) = self.state.calls.leg_mut(id, leg.id) {
                 row.seen = ObservedLegState::Ended;
                 row.ended_at = Some(now);
                 row.cause = Some(Cause::NODE_LOST);

@@ -74,10 +74,7 @@ impl Engine {
         }
         let mut due = self.state.deadlines.iter();
         if self.state.nodes.is_empty() && !due.any(|(_, due)| *due == Deadline::Events) {
-            self.state.set_deadline(
-                self.state.meta.now.plus(limits::EVENTS_PRUNE_EVERY_MS),
-                Deadline::Events,
-            );
+            self.set_deadline_in(limits::EVENTS_PRUNE_EVERY_MS, Deadline::Events);
         }
         let known = self.state.nodes.get(&id);
         let draining = known.is_some_and(|known| known.draining);
@@ -202,10 +199,7 @@ impl Engine {
             address.barred.clear();
             address.trouble = None;
         }
-        let nodes: Vec<NodeId> = self.state.nodes.keys().copied().collect();
-        for node in nodes {
-            self.state.nodes.remove(&node);
-        }
+        self.state.nodes.remove_if(|_, _| true);
         let calls: Vec<CallId> = self.state.calls.keys().copied().collect();
         for call in calls {
             self.close_call(call, (Disposition::NodeLost, Cause::NODE_LOST));
@@ -549,15 +543,11 @@ impl Engine {
     }
 
     fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
-        let known: Vec<AgentId> = self
+        let unlisted = self
             .state
             .agents
-            .keys()
-            .filter(|(of, id)| of == tenant && !site.agents.contains_key(id))
-            .map(|(_, id)| id.clone())
-            .collect();
-        for id in known {
-            let key = (tenant.clone(), id);
+            .keys_if(|(of, id), _| of == tenant && !site.agents.contains_key(id));
+        for key in unlisted {
             // An agent in a call stays until it ends and leaves with the next change.
             let idle = self.state.agents.get(&key).is_some_and(|agent| {
                 matches!(
@@ -596,16 +586,9 @@ impl Engine {
             self.site_agent(tenant, id, spec);
         }
         // Phones may have gone or come with the change, so each agent's state is worked out anew.
-        let agents: Vec<_> = self
-            .state
-            .agents
-            .keys()
-            .filter(|key| key.0 == *tenant)
-            .cloned()
-            .collect();
-        agents
-            .iter()
-            .for_each(|key| self.state.agents.mark_pending(key));
+        for key in self.state.agents.keys_if(|key, _| key.0 == *tenant) {
+            self.state.agents.mark_pending(&key);
+        }
     }
 
     fn site_agent(&mut self, tenant: &TenantId, id: &AgentId, spec: &AgentSpec) {
@@ -633,15 +616,8 @@ impl Engine {
     }
 
     fn site_registrations(&mut self, tenant: &TenantId, site: &Site) {
-        let gone: Vec<_> = self
-            .state
-            .registrations
-            .keys()
-            .filter(|(of, extension)| of == tenant && !site.extensions.contains_key(extension))
-            .cloned()
-            .collect();
-        for key in gone {
-            self.state.registrations.remove(&key);
-        }
+        self.state.registrations.remove_if(|(of, extension), _| {
+            of == tenant && !site.extensions.contains_key(extension)
+        });
     }
 }

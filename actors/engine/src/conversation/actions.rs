@@ -10,6 +10,7 @@ use strowger_model::conversation::{
 use strowger_model::crm::case::{CaseChange, NewCase, read_case};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
+use strowger_model::desktop::notes::AgentScriptPath;
 use strowger_model::ids::{
     AgentId, CaseId, CustomerId, InteractionId, KindName, QueueName, TenantId,
 };
@@ -20,6 +21,7 @@ use strowger_model::site::OutcomeRule;
 use strowger_model::statistics::tally::Fact;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 use crate::desktop::outcomes::check_text;
 
 impl Engine {
@@ -152,13 +154,7 @@ impl Engine {
         if let Some(agent) = key.and_then(|key| self.state.agents.get_mut(&key)) {
             agent.inbox.mark_present();
         }
-        let reply = self.message_reply(
-            MessageId {
-                conversation: id,
-                seq: row.messages,
-            },
-            false,
-        );
+        let reply = self.message_reply(message_id(id, row.messages), false);
         if is_saved {
             self.save_conversation(rows, row);
         }
@@ -556,13 +552,7 @@ impl Engine {
         seq: u32,
         retry: bool,
     ) -> Result<(), Rejection> {
-        let (id, now) = (
-            MessageId {
-                conversation: row.id,
-                seq,
-            },
-            self.state.meta.now,
-        );
+        let (id, now) = (message_id(row.id, seq), self.state.meta.now);
         let message =
             read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
         let resend = match message.status {
@@ -599,6 +589,27 @@ impl Engine {
                     (MessageStatus::Queued, Some(now), 0);
             }
         });
+        Ok(())
+    }
+
+    fn answer_script(
+        &self,
+        row: &mut ConversationRow,
+        name: String,
+        answers: Vec<String>,
+    ) -> Result<(), Rejection> {
+        if row.closed().is_some() {
+            return Err(Rejection::Conflict(format!("{} is closed", row.id)));
+        }
+        self.check_script_path(&row.tenant, row.client.as_ref(), &name, &answers)?;
+        let path = AgentScriptPath {
+            guide: name,
+            answers,
+            by: self.writer_name(row.agent.as_ref()),
+            agent: row.agent.clone(),
+            at: self.state.meta.now,
+        };
+        row.script = (!path.answers.is_empty()).then(|| Box::new(path));
         Ok(())
     }
 }
@@ -645,10 +656,7 @@ fn repeated(
         Action::Rate(score) => row.score == Some(*score),
         _ => false,
     };
-    is_done.then_some(MessageId {
-        conversation: row.id,
-        seq: row.messages,
-    })
+    is_done.then_some(message_id(row.id, row.messages))
 }
 
 /// True if only one of the draft and a sent message is a reply to the customer.

@@ -58,8 +58,7 @@ impl Engine {
                     .plus(hold_ms.unwrap_or(limits::ASSIGNMENT_MS)),
             );
         } else {
-            let queue = row.queue.clone();
-            self.enqueue_conversation(rows, row, queue);
+            self.requeue_conversation(rows, row);
         }
         Ok(())
     }

@@ -92,10 +92,7 @@ impl Engine {
             Some((last, _)) => {
                 self.writer(rows)
                     .put_bytes(Table::ConversationIndex, &cursor, last.clone());
-                self.state.set_deadline(
-                    self.state.meta.now.plus(limits::CONVERSATION_BATCH_MS),
-                    Deadline::EmailIndex(tenant),
-                );
+                self.set_deadline_in(limits::CONVERSATION_BATCH_MS, Deadline::EmailIndex(tenant));
             }
             None => self.writer(rows).delete(Table::ConversationIndex, &cursor),
         }

@@ -107,6 +107,12 @@ impl Engine {
         }
     }
 
+    /// The same, into its own queue.
+    pub(crate) fn requeue_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
+        let queue = row.queue.clone();
+        self.enqueue_conversation(rows, row, queue);
+    }
+
     /// The agent for whom a conversation is reserved as it enters its queue, and for how many ms.
     fn conversation_reservation(
         &self,

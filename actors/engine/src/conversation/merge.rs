@@ -18,6 +18,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_state::outbound::task_id;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 impl Engine {
     /// Merges `source` into another conversation. The caller saves `source`.
@@ -158,15 +159,10 @@ impl Engine {
     ) {
         for mut message in messages {
             self.index_message(rows, source, &message, false);
-            self.writer(rows)
-                .delete(Table::ConversationMessage, &keys::message_key(message.id));
+            self.delete_message(rows, message.id);
             message.id = renumbered(message.id, target);
             renumber_parent(&mut message.content, source, target);
-            self.writer(rows).put(
-                Table::ConversationMessage,
-                &keys::message_key(message.id),
-                &message,
-            );
+            self.store_message(rows, &message);
             self.index_message(rows, target, &message, true);
         }
     }
@@ -216,10 +212,7 @@ impl Engine {
 }
 
 fn renumbered(id: MessageId, target: &ConversationRow) -> MessageId {
-    MessageId {
-        conversation: target.id,
-        seq: target.messages + id.seq,
-    }
+    message_id(target.id, target.messages + id.seq)
 }
 
 fn renumber_parent(

@@ -19,7 +19,6 @@ mod presence;
 mod retention;
 mod routing;
 pub(crate) mod save;
-mod script;
 mod sms;
 mod sms_consent;
 mod sms_policy;

@@ -3,7 +3,7 @@
 //! A claimed message stays in the outbox, due at the end of its lease. The next claim finds it there if its connector
 //! has failed, so no message leaves the outbox without a status.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::change::check_envelope;
@@ -20,6 +20,7 @@ use strowger_model::time::{TimeMs, TimeShift};
 use strowger_state::store::truncate_for_audit;
 
 use crate::Engine;
+use crate::conversation::save::{message_id, new_message};
 
 impl Engine {
     /// Appends a message, and queues it if it is outbound.
@@ -76,28 +77,9 @@ impl Engine {
             ("sender", sender.as_str().into()),
         ];
         self.conversation_event("interaction.message", row, fields);
-        let message = Message {
-            id: MessageId {
-                conversation: row.id,
-                seq: row.messages,
-            },
-            at: now,
-            sender,
-            content,
-            status,
-            error: None,
-            attempts: 0,
-            due: (status == MessageStatus::Queued).then_some(now),
-            parts: BTreeMap::new(),
-            dismissed: false,
-            accepted: Vec::new(),
-            undelivered: Vec::new(),
-        };
-        self.writer(rows).put(
-            Table::ConversationMessage,
-            &keys::message_key(message.id),
-            &message,
-        );
+        let id = message_id(row.id, row.messages);
+        let message = new_message(id, now, sender, content, status);
+        self.store_message(rows, &message);
         self.index_message(rows, row, &message, true);
         Ok(message)
     }
@@ -134,11 +116,7 @@ impl Engine {
         self.index_message(rows, row, &message, false);
         change(&mut message);
         message.error = message.error.take().map(truncate_for_audit);
-        self.writer(rows).put(
-            Table::ConversationMessage,
-            &keys::message_key(message.id),
-            &message,
-        );
+        self.store_message(rows, &message);
         self.index_message(rows, row, &message, true);
         if message.status != before && message.due.is_none() {
             let fields = [
@@ -356,13 +334,7 @@ impl Engine {
             SendResult::Failed(error) => (MessageStatus::Failed, None, Some(error), Vec::new()),
             SendResult::Unknown(error) => (MessageStatus::Unknown, None, Some(error), Vec::new()),
         };
-        for part in &parts {
-            self.put_alias(
-                rows,
-                &keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part),
-                id,
-            );
-        }
+        self.put_part_aliases(rows, &row, &parts, id);
         if status == MessageStatus::Sent {
             // The ids of an e-mail are aliases: ours, and the one that the server gave it.
             let billed = match self.has_level(3) && row.medium() == Medium::Email {

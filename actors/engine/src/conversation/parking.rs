@@ -4,7 +4,7 @@
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
-    CloseReason, ConversationPhase, ConversationRow, Medium, MessageId, MessageSender, ReopenCause,
+    CloseReason, ConversationPhase, ConversationRow, Medium, MessageSender, ReopenCause,
     participants, read,
 };
 use strowger_model::ids::InteractionId;
@@ -14,6 +14,7 @@ use strowger_model::ports::Rows;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 /// How long an agent may not have noticed a rejection.
 const BOUNCE_NOTICE_MS: u64 = 5_000;
@@ -124,8 +125,7 @@ impl Engine {
                 [("cause", Value::from(cause.as_str()))],
             );
         }
-        let queue = row.queue.clone();
-        self.enqueue_conversation(rows, row, queue);
+        self.requeue_conversation(rows, row);
     }
 
     /// Routes a conversation after an inbound message that needs an agent.
@@ -136,8 +136,7 @@ impl Engine {
         is_new: bool,
     ) {
         if is_new {
-            let queue = row.queue.clone();
-            self.enqueue_conversation(rows, row, queue);
+            self.requeue_conversation(rows, row);
         } else if row.is_parked() || row.closed().is_some() {
             self.reopen_conversation(rows, row, Some(ReopenCause::Reply));
         } else if row.is_assigned() {
@@ -212,10 +211,7 @@ impl Engine {
         let is_recent = row
             .unanswered_since
             .is_some_and(|at| at > *accepted && self.state.meta.now.since(at) < BOUNCE_NOTICE_MS);
-        let start = MessageId {
-            conversation: row.id,
-            seq: 0,
-        };
+        let start = message_id(row.id, 0);
         match read::problems(rows, Some(start), 1).pop() {
             Some(id) if is_recent && id.conversation == row.id => Err(Rejection::Conflict(
                 format!("message {id} has just failed; retry or dismiss it first"),

@@ -1,6 +1,6 @@
 //! Deletes the files of a message that an erasure has redacted.
 
-use strowger_model::conversation::{Attachment, Message, MessageContent, MessageId, keys, read};
+use strowger_model::conversation::{Attachment, Message, MessageContent, MessageId, read};
 use strowger_model::encoding::{decode_row, encode_row};
 use strowger_model::ports::{Rows, Table};
 
@@ -40,11 +40,7 @@ impl Engine {
                     && later.content.attachments.iter().any(is_erased)
                 {
                     later.content.attachments.retain(|file| !is_erased(file));
-                    self.writer(rows).put(
-                        Table::ConversationMessage,
-                        &keys::message_key(later.id),
-                        &later,
-                    );
+                    self.store_message(rows, &later);
                 }
             }
             if let Some(mut draft) = read::draft(rows, row.id) {

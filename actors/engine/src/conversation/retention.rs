@@ -1,6 +1,6 @@
 //! Deletes conversations: after the retention period, for an erasure, or on request.
 
-use strowger_model::conversation::{ConversationRow, MessageId, keys, read};
+use strowger_model::conversation::{ConversationRow, keys, read};
 use strowger_model::crm::DataSubject;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AttachmentId, InteractionId, TenantId};
@@ -12,6 +12,7 @@ use strowger_state::crm::personal_data::SubjectScanner;
 use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 /// Messages and attachment chunks after which a command stops pruning.
 const PRUNED_ROWS: u64 = 256;
@@ -21,27 +22,15 @@ impl Engine {
     pub(crate) fn delete_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
         let (id, key) = (row.id, row.id.0.to_be_bytes());
         for seq in 1..=row.messages {
-            let Some(message) = read::message(
-                rows,
-                MessageId {
-                    conversation: id,
-                    seq,
-                },
-            ) else {
+            let Some(message) = read::message(rows, message_id(id, seq)) else {
                 if row.merged_into.is_some() {
-                    let moved = MessageId {
-                        conversation: id,
-                        seq,
-                    };
-                    self.writer(rows)
-                        .delete(Table::ConversationMessage, &keys::message_key(moved));
+                    self.delete_message(rows, message_id(id, seq));
                 }
                 continue;
             };
             self.index_message(rows, row, &message, false);
             self.cancel_task_delivery(rows, row, &message);
-            self.writer(rows)
-                .delete(Table::ConversationMessage, &keys::message_key(message.id));
+            self.delete_message(rows, message.id);
         }
         let prefix = keys::aliases_of(id);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {

@@ -101,8 +101,7 @@ impl Engine {
             return;
         };
         let Some(spec) = self.queue_spec(&(row.tenant.clone(), row.queue.clone())) else {
-            let queue = row.queue.clone();
-            return self.enqueue_conversation(rows, row, queue);
+            return self.requeue_conversation(rows, row);
         };
         let step = spec.step_at(now.since(visit.entered_at));
         let is_working = |agent: &AgentId| {
@@ -234,8 +233,7 @@ impl Engine {
             let Some(mut row) = self.state.conversations.get(&id).cloned() else {
                 continue;
             };
-            let queue = row.queue.clone();
-            self.enqueue_conversation(rows, &mut row, queue);
+            self.requeue_conversation(rows, &mut row);
             self.save_conversation(rows, row);
         }
     }
@@ -415,10 +413,7 @@ impl Engine {
             self.prune_conversations(rows);
         }
         for id in take(&mut self.state.batch.conversations.review) {
-            self.state.set_deadline(
-                self.state.meta.now.plus(limits::CONVERSATION_BATCH_MS),
-                Deadline::Conversation(id),
-            );
+            self.set_deadline_in(limits::CONVERSATION_BATCH_MS, Deadline::Conversation(id));
         }
         for medium in Medium::ALL {
             if !self.take_lane_searches(medium).is_empty() {

@@ -1,9 +1,12 @@
 //! Stores a conversation, and keeps its agent's inbox, its deadline and the indexes in step. Also its events and counters.
 
+use std::collections::BTreeMap;
+
+use strowger_model::conversation::keys::AliasKind;
 use strowger_model::conversation::read::closed_conversation;
 use strowger_model::conversation::{
-    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, MessageId,
-    WakeTopic, keys,
+    AccountRow, ConversationPhase, ConversationReply, ConversationRow, InboxSlot, Message,
+    MessageContent, MessageId, MessageSender, MessageStatus, WakeTopic, keys,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AccountId, AgentId, InteractionId, TenantId};
@@ -241,6 +244,33 @@ impl Engine {
         );
     }
 
+    pub(super) fn store_message(&mut self, rows: &mut dyn Rows, message: &Message) {
+        self.writer(rows).put(
+            Table::ConversationMessage,
+            &keys::message_key(message.id),
+            message,
+        );
+    }
+
+    pub(super) fn delete_message(&mut self, rows: &mut dyn Rows, id: MessageId) {
+        self.writer(rows)
+            .delete(Table::ConversationMessage, &keys::message_key(id));
+    }
+
+    /// Lets receipts and bounces find a message by the ids that its provider gave its parts.
+    pub(super) fn put_part_aliases<'p>(
+        &mut self,
+        rows: &mut dyn Rows,
+        row: &ConversationRow,
+        parts: impl IntoIterator<Item = &'p String>,
+        id: MessageId,
+    ) {
+        for part in parts {
+            let alias = keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part);
+            self.put_alias(rows, &alias, id);
+        }
+    }
+
     pub(crate) fn message_reply(&self, message: MessageId, duplicate: bool) -> ConversationReply {
         ConversationReply {
             index: self.state.meta.index,
@@ -296,4 +326,32 @@ pub(super) fn stats_subjects(row: &ConversationRow, agent: Option<&AgentId>) -> 
         .into_iter()
         .chain(agent.map(|agent| Subject::ChannelAgent(row.medium(), agent.clone())))
         .collect()
+}
+
+pub(super) fn message_id(conversation: InteractionId, seq: u32) -> MessageId {
+    MessageId { conversation, seq }
+}
+
+/// A message without any delivery attempt. A queued one is due at once.
+pub(super) fn new_message(
+    id: MessageId,
+    at: TimeMs,
+    sender: MessageSender,
+    content: MessageContent,
+    status: MessageStatus,
+) -> Message {
+    Message {
+        id,
+        at,
+        sender,
+        content,
+        status,
+        error: None,
+        attempts: 0,
+        due: (status == MessageStatus::Queued).then_some(at),
+        parts: BTreeMap::new(),
+        dismissed: false,
+        accepted: Vec::new(),
+        undelivered: Vec::new(),
+    }
 }

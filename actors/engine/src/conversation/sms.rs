@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use strowger_model::command::Rejection;
-use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart, SmsPartsRow};
 use strowger_model::conversation::{MessageId, MessageStatus};
 use strowger_model::deadline::Deadline;
@@ -51,10 +50,8 @@ impl Engine {
         if !is_unfinished || parts.len() <= message.accepted.len() {
             return Ok(());
         }
-        for part in parts.iter().filter(|part| !message.accepted.contains(part)) {
-            let alias = keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part);
-            self.put_alias(rows, &alias, id);
-        }
+        let new = parts.iter().filter(|part| !message.accepted.contains(part));
+        self.put_part_aliases(rows, &row, new, id);
         self.update_message(rows, &row, message, |message| message.accepted = parts);
         Ok(())
     }

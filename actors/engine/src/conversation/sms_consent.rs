@@ -8,6 +8,7 @@ use strowger_model::ids::{AccountId, TenantId};
 use strowger_model::number::E164;
 use strowger_model::outbound::task::{OptOut, dnc_entries, keys};
 use strowger_model::ports::{Rows, Table};
+use strowger_state::store::read_row;
 
 use crate::Engine;
 
@@ -24,14 +25,14 @@ impl Engine {
                 .cloned()
         });
         let key = keys::dnc_entry(tenant, list.as_ref(), number);
-        let earlier = match self.writer(rows).read::<OptOut>(Table::OptOut, &key) {
+        let earlier = match read_row::<OptOut>(rows, Table::OptOut, &key) {
             Some(entry) => entry.is_from_sms().then_some(entry.sms_stops),
             None => self.has_level(3).then(BTreeSet::new),
         };
         let why = format!("opted out by SMS to {}", account.name());
         self.add_to_dnc(rows, (tenant, list.as_ref()), number, (why, None));
         if let Some(earlier) = earlier
-            && let Some(mut entry) = self.writer(rows).read::<OptOut>(Table::OptOut, &key)
+            && let Some(mut entry) = read_row::<OptOut>(rows, Table::OptOut, &key)
         {
             entry.sms_stops = earlier;
             entry.sms_stops.insert(account);

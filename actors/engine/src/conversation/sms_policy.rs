@@ -1,9 +1,7 @@
 //! Which SMS may be sent to whom: the length limit, allowed destinations and the DNC list.
 
 use strowger_model::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER};
-use strowger_model::conversation::{
-    ConversationRow, Medium, MessageContent, MessageId, MessageSender, read,
-};
+use strowger_model::conversation::{ConversationRow, Medium, MessageContent, MessageSender, read};
 use strowger_model::encoding::decode_row;
 use strowger_model::limits;
 use strowger_model::outbound::task::{OptOut, keys};
@@ -12,6 +10,7 @@ use strowger_model::site::SmsSpec;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 impl Engine {
     /// Why an outbound SMS is not allowed. It is asked when the text is queued, and again when it is sent.
@@ -66,15 +65,7 @@ impl Engine {
 /// When the customer last wrote in this conversation, unless that was an opt-out.
 fn invited_at(rows: &dyn Rows, row: &ConversationRow, sms: &SmsSpec) -> Option<TimeMs> {
     let latest = (1..=row.messages).rev().take(limits::SMS_CONSENT_MESSAGES);
-    let mut latest = latest.filter_map(|seq| {
-        read::message(
-            rows,
-            MessageId {
-                conversation: row.id,
-                seq,
-            },
-        )
-    });
+    let mut latest = latest.filter_map(|seq| read::message(rows, message_id(row.id, seq)));
     let last = latest.find(|message| message.sender == MessageSender::Customer)?;
     let is_flagged = last.content.headers.contains_key(OPT_OUT_HEADER);
     let is_answer = last.content.headers.contains_key(ANSWER_HEADER);

@@ -7,14 +7,15 @@ use strowger_model::conversation::keywords::SurveyAnswer;
 use strowger_model::conversation::participants::{self, SenderRole};
 use strowger_model::conversation::read::{self, resolve_alias};
 use strowger_model::conversation::{
-    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageContent, MessageId,
+    ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageContent,
     MessageSender, MessageStatus,
 };
 use strowger_model::ids::TenantId;
 use strowger_model::limits;
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 impl Engine {
     /// The sender must be a participant, so replies to one newsletter stay apart.
@@ -101,10 +102,7 @@ impl Engine {
     }
 
     fn starts_with_notice(&self, rows: &dyn Rows, row: &ConversationRow) -> bool {
-        let first = MessageId {
-            conversation: row.id,
-            seq: 1,
-        };
+        let first = message_id(row.id, 1);
         row.case.is_some()
             && row.messages == 1
             && read::message(rows, first)
@@ -225,19 +223,9 @@ impl Engine {
     ) {
         for (seq, mut text) in (1..).zip(texts) {
             text.content.headers = BTreeMap::from([("copy-of".to_owned(), text.id.to_string())]);
-            (text.id, text.dismissed) = (
-                MessageId {
-                    conversation: row.id,
-                    seq,
-                },
-                true,
-            );
+            (text.id, text.dismissed) = (message_id(row.id, seq), true);
             text.parts.clear();
-            self.writer(rows).put(
-                Table::ConversationMessage,
-                &keys::message_key(text.id),
-                &text,
-            );
+            self.store_message(rows, &text);
         }
     }
 }

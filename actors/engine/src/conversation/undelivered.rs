@@ -12,6 +12,7 @@ use strowger_model::limits;
 use strowger_model::ports::Rows;
 
 use crate::Engine;
+use crate::conversation::save::message_id;
 
 impl Engine {
     /// Records that the server accepted a message for all but these recipients. The attempt is settled afterwards.
@@ -26,13 +27,7 @@ impl Engine {
         if message.due.is_none() && message.status != MessageStatus::Unknown {
             return Ok(());
         }
-        for part in &ids {
-            self.put_alias(
-                rows,
-                &keys::alias(AliasKind::Part, (&row.tenant, &row.account, ""), part),
-                id,
-            );
-        }
+        self.put_part_aliases(rows, &row, &ids, id);
         if message.undelivered.is_empty() {
             self.count_conversation(&row, None, |tally| tally.message_parts += 1);
         }
@@ -84,10 +79,7 @@ impl Engine {
         seq: u32,
         (replaces, to): (Option<String>, String),
     ) -> Result<(), Rejection> {
-        let id = MessageId {
-            conversation: row.id,
-            seq,
-        };
+        let id = message_id(row.id, seq);
         let message =
             read::message(rows, id).ok_or_else(|| Rejection::NotFound(format!("message {id}")))?;
         let refusal = |why: &str| Rejection::Conflict(format!("message {id} {why}"));

@@ -1,18 +1,17 @@
 //! Spam and imported history. Both are stored closed, without statistics, events, surveys or opt-outs.
 
-use std::collections::BTreeMap;
-
 use strowger_model::command::Rejection;
 use strowger_model::conversation::keys::{self, AliasKind};
 use strowger_model::conversation::{
     CloseReason, ConversationPhase, ConversationReply, ConversationRow, InboundMessage,
-    InboundRouting, MailImport, Message, MessageId, MessageSender, MessageStatus, read,
+    InboundRouting, MailImport, MessageId, MessageSender, MessageStatus, read,
 };
 use strowger_model::crm::Direction;
 use strowger_model::ids::{AccountId, TenantId};
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 
 use crate::Engine;
+use crate::conversation::save::{message_id, new_message};
 
 impl Engine {
     pub(crate) fn set_mail_import(
@@ -111,26 +110,9 @@ impl Engine {
             ),
             false => (MessageSender::Customer, MessageStatus::Received),
         };
-        let id = MessageId {
-            conversation: row.id,
-            seq: row.messages,
-        };
-        let message = Message {
-            id,
-            at,
-            sender,
-            content: new.content.clone(),
-            status,
-            error: None,
-            attempts: 0,
-            due: None,
-            parts: BTreeMap::new(),
-            dismissed: false,
-            accepted: Vec::new(),
-            undelivered: Vec::new(),
-        };
-        self.writer(rows)
-            .put(Table::ConversationMessage, &keys::message_key(id), &message);
+        let id = message_id(row.id, row.messages);
+        let message = new_message(id, at, sender, new.content.clone(), status);
+        self.store_message(rows, &message);
         if is_history {
             self.index_history(rows, tenant, new, id);
             self.identify_party(rows, &mut row);

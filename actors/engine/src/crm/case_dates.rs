@@ -22,6 +22,7 @@ use strowger_model::time::TimeMs;
 
 use super::cases::initial_owner;
 use crate::Engine;
+use crate::crm::cases::first_cases;
 
 impl Engine {
     pub(crate) fn link_cases_to_customer(
@@ -182,13 +183,7 @@ impl Engine {
             None => CaseList::Number(facts.number.filter(|_| facts.is_proven)?),
         };
         let client = facts.client.or_else(|| customer?.profile.client);
-        let search = CaseSearch {
-            lists: vec![list],
-            is_over: Some(false),
-            most: limits::CASES_OF_CALLER,
-            look_at: limits::CASES_OF_CALLER,
-            ..CaseSearch::default()
-        };
+        let search = open_cases_of_caller(list);
         let is_same = |case: &Case| case.content.kind == *kind && case.content.client == client;
         let found = find_cases(rows, tenant, &search, is_same).cases;
         found.into_iter().max_by_key(|case| case.id)
@@ -201,11 +196,8 @@ impl Engine {
             return;
         };
         let search = CaseSearch {
-            lists: vec![CaseList::Owner(Some(owner.clone()))],
             is_over: Some(false),
-            most: limits::CASES_AT_ONCE,
-            look_at: usize::MAX,
-            ..CaseSearch::default()
+            ..first_cases(CaseList::Owner(Some(owner.clone())), limits::CASES_AT_ONCE)
         };
         let found = find_cases(rows, tenant, &search, |_| true);
         for before in found.cases {
@@ -270,13 +262,7 @@ impl Engine {
         let Some(site) = site else {
             return 0;
         };
-        let search = CaseSearch {
-            lists: vec![CaseList::Customer(customer.clone())],
-            is_over: Some(false),
-            most: limits::CASES_OF_CALLER,
-            look_at: limits::CASES_OF_CALLER,
-            ..CaseSearch::default()
-        };
+        let search = open_cases_of_caller(CaseList::Customer(customer.clone()));
         let found = find_cases(rows, tenant, &search, |_| true);
         let kinds = found.cases.iter().map(|case| &case.content.kind);
         let scores = kinds.filter_map(|kind| Some(site.case_kind(kind)?.priority));
@@ -301,8 +287,8 @@ impl Engine {
             call_back: Some(TimeMs(0)),
             ..CaseEdit::default()
         };
-        if is_kept && let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(kept)) {
-            self.write_case(rows, planned, self.written_by());
+        if is_kept {
+            self.write_following(rows, tenant, CaseChange::Edit(kept), self.written_by());
         }
     }
 }
@@ -325,4 +311,12 @@ fn cases_of_numbers(
     };
     let is_theirs = |case: &Case| customer.is_visible_to(case.content.client.as_ref());
     find_cases(rows, tenant, &search, is_theirs).cases
+}
+
+fn open_cases_of_caller(list: CaseList) -> CaseSearch {
+    CaseSearch {
+        is_over: Some(false),
+        look_at: limits::CASES_OF_CALLER,
+        ..first_cases(list, limits::CASES_OF_CALLER)
+    }
 }

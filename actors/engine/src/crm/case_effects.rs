@@ -1,9 +1,7 @@
 //! The effects of case actions: edits, messages and campaign tasks.
 
 use strowger_model::call::data::Variables;
-use strowger_model::conversation::{
-    ConversationParty, Medium, MessageContent, MessageSender, OutboundMessage,
-};
+use strowger_model::conversation::{ConversationParty, Medium, MessageContent, OutboundMessage};
 use strowger_model::crm::WrittenBy;
 use strowger_model::crm::case::action::{case_variables, render_case_template};
 use strowger_model::crm::case::appointment::BOOKING_HEADER;
@@ -182,13 +180,10 @@ impl Engine {
             },
             subject,
             content,
-            sender: MessageSender::Automatic,
-            dedup: None,
             // A message to a third party is about the customer too, and is erased with them.
             customer: case.content.customer.clone(),
             case: Some(case.id),
-            campaign: None,
-            queue: None,
+            ..OutboundMessage::default()
         };
         let reply = self
             .start_conversation(rows, &case.tenant, message)

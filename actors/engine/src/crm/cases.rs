@@ -89,12 +89,7 @@ fn check_external_id(rows: &dyn Rows, new: &Case) -> Result<(), Rejection> {
         );
         return Err(Rejection::Conflict(what));
     }
-    let search = CaseSearch {
-        lists: vec![CaseList::External(id.clone())],
-        most: 1,
-        look_at: usize::MAX,
-        ..CaseSearch::default()
-    };
+    let search = first_cases(CaseList::External(id.clone()), 1);
     let is_same = |old: &Case| {
         old.content.kind == new.content.kind && old.content.client == new.content.client
     };
@@ -167,13 +162,10 @@ impl Engine {
         tenant: &TenantId,
         customer: &CustomerId,
     ) -> bool {
-        let search = CaseSearch {
-            lists: vec![CaseList::Customer(customer.clone())],
-            most: limits::RECORDS_REMOVED,
-            // A row that leads nowhere would otherwise be found again and again.
-            look_at: usize::MAX,
-            ..CaseSearch::default()
-        };
+        let search = first_cases(
+            CaseList::Customer(customer.clone()),
+            limits::RECORDS_REMOVED,
+        );
         let found = find_cases(rows, tenant, &search, |_| true);
         for case in &found.cases {
             self.remove_case(rows, case);
@@ -188,8 +180,7 @@ impl Engine {
         tenant: &TenantId,
         change: CaseChange,
     ) -> Result<PlannedCase, Rejection> {
-        let site = self.site(tenant);
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?;
         match change {
             CaseChange::Open(new) => {
                 let planned = self.plan_new(rows, site, new)?;
@@ -796,4 +787,15 @@ fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
     let remind = case.content.due.zip(spec.remind);
     let remind = remind.map(|(due, before)| due.before(before.as_ms()));
     case.remind_at = remind.filter(|at| *at > now);
+}
+
+/// A search for the first cases of a list. Its scan is unlimited: an index row that leads nowhere would otherwise be
+/// found again and again.
+pub(crate) fn first_cases(list: CaseList, most: usize) -> CaseSearch {
+    CaseSearch {
+        lists: vec![list],
+        most,
+        look_at: usize::MAX,
+        ..CaseSearch::default()
+    }
 }

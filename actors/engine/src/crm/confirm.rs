@@ -7,11 +7,11 @@ use strowger_model::crm::confirm::updated_confirmations;
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::canonical_id;
 use strowger_model::crm::{
-    Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field, keys,
+    Customer, FieldConfirmation, FieldConfirmations, Profile, WrittenBy, field,
 };
 use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::operations::event::Value;
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 use strowger_model::security::access::Role;
 
 use crate::Engine;
@@ -48,8 +48,7 @@ impl Engine {
         tenant: &TenantId,
         (customer, name): (CustomerId, String),
     ) -> Result<Reply, Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let spec = field::find_spec(&site.records.customer_fields, &name);
         let spec = spec.filter(|spec| spec.key);
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("key field {name}")))?;
@@ -65,8 +64,7 @@ impl Engine {
             by: self.state.batch.author.clone().unwrap_or_default(),
         };
         known.confirmed.insert(name.clone(), confirmation);
-        let key = keys::customer(tenant, &id);
-        self.writer(rows).put(Table::Customer, &key, &known);
+        self.store_customer(rows, tenant, &id, &known);
         self.mark_customer_dirty(tenant, &id);
         self.event("customer.confirmed", &id, [("field", Value::from(name))]);
         Ok(Reply::Done)

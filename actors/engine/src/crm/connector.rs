@@ -12,14 +12,14 @@ use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::{customers_by_number, read_customer};
 use strowger_model::crm::merge::{read_merged, restore_merged_numbers};
 use strowger_model::crm::{
-    Customer, ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WrittenBy, keys,
+    Customer, ExternalContact, FetchOrigin, ScreenPop, ScreenPopResponse, WrittenBy,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, CrmName, TenantId};
 use strowger_model::limits;
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 use strowger_model::site::Site;
 use strowger_state::Wake;
 
@@ -178,8 +178,7 @@ impl Engine {
             from: crm.clone(),
             at: self.state.meta.now,
         });
-        let key = keys::customer(tenant, &id);
-        self.writer(rows).put(Table::Customer, &key, &customer);
+        self.store_customer(rows, tenant, &id, &customer);
         if before != Some(customer.version) {
             let kind = if is_new {
                 "customer.created"

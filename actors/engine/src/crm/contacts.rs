@@ -78,8 +78,7 @@ impl Engine {
                     return;
                 };
                 cdr.customer = Some(customer.clone());
-                let key = cdr.id.0.to_be_bytes();
-                self.writer(rows).put(Table::Cdr, &key, &cdr);
+                self.rewrite_cdr(rows, &cdr);
                 cdr
             }
         };

@@ -23,6 +23,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::Site;
+use strowger_state::store::read_row;
 
 use crate::Engine;
 use crate::crm::segmentation::{SegmentationInputs, Segmenter};
@@ -124,8 +125,7 @@ impl Engine {
         expected: Option<u64>,
     ) -> Result<Reply, Rejection> {
         profile.check().map_err(Rejection::Conflict)?;
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         if profile.id.as_str().is_empty() {
             profile.id = CustomerId::minted(self.mint_id());
         }
@@ -202,14 +202,36 @@ impl Engine {
     ) {
         let id = &known.profile.id;
         self.delete_versions(rows, tenant, &HistorySubject::Customer(id.clone()));
+        self.delete_customer_row(rows, tenant, known);
+        self.remove_abandoned(tenant, id);
+    }
+
+    /// Deletes a customer's row and its index rows, but not the history.
+    pub(super) fn delete_customer_row(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        known: &Customer,
+    ) {
         let mut writer = self.writer(rows);
-        writer.delete(Table::Customer, &keys::customer(tenant, id));
+        writer.delete(Table::Customer, &keys::customer(tenant, &known.profile.id));
         for (table, key) in index_rows(tenant, &known.profile) {
             writer.delete(table, &key);
         }
         self.index_emails(rows, tenant, Some(&known.profile), None);
         self.index_derived_profile(rows, Some(known), None);
-        self.remove_abandoned(tenant, id);
+    }
+
+    /// Writes a customer's row, without its index rows or history.
+    pub(super) fn store_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: &CustomerId,
+        row: &Customer,
+    ) {
+        self.writer(rows)
+            .put(Table::Customer, &keys::customer(tenant, id), row);
     }
 
     /// Makes a customer of somebody in a live call of whom nothing was known.
@@ -291,16 +313,14 @@ impl Engine {
                 "the batch is not a valid one".to_owned(),
             ));
         }
-        let site = self.site(tenant);
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?;
         let mut kinds = batch.records.iter().map(|record| &record.kind);
         if let Some(kind) = kinds.find(|kind| site.kind(kind).is_none()) {
             return Err(Rejection::NotFound(format!("kind of record {kind}")));
         }
         let key = keys::import(tenant, &batch.import);
         let now = self.state.meta.now;
-        let known = rows.get(Table::CustomerImport, &key);
-        let known = known.and_then(|row| decode_row::<ImportRow>(&row));
+        let known = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
         let mut progress = match known {
             Some(known) if !(batch.restart && batch.offset == 0) => known,
             Some(known) => {
@@ -429,8 +449,7 @@ impl Engine {
         };
         let key_at = |at| keys::interaction(tenant, &id, at, contact.id);
         let old_key = key_at(past.moved_from.unwrap_or(contact.at));
-        let known = rows.get(Table::Interaction, &old_key);
-        let known = known.and_then(|row| decode_row::<Interaction>(&row));
+        let known = read_row::<Interaction>(rows, Table::Interaction, &old_key);
         if known.as_ref() == Some(&contact) {
             return Some(UpsertResult::Unchanged);
         }
@@ -458,8 +477,7 @@ impl Engine {
             .and_then(|(_, row)| decode_row::<Interaction>(row));
         customer.last_contact_at = kept.max(newest.map(|newest| newest.at));
         if customer.last_contact_at != before {
-            let key = keys::customer(tenant, &id);
-            self.writer(rows).put(Table::Customer, &key, &customer);
+            self.store_customer(rows, tenant, &id, &customer);
         }
         self.mark_customer_dirty(tenant, &id);
         Some(known.map_or(UpsertResult::Created, |_| UpsertResult::Updated))
@@ -479,8 +497,7 @@ impl Engine {
         }
         let (import, now) = (copy.import_id(), self.state.meta.now);
         let key = keys::import(tenant, &import);
-        let known = rows.get(Table::CustomerImport, &key);
-        let known = known.and_then(|row| decode_row::<ImportRow>(&row));
+        let known = read_row::<ImportRow>(rows, Table::CustomerImport, &key);
         if known.is_none() {
             self.make_room(rows, tenant);
         }
@@ -651,8 +668,7 @@ impl Engine {
                     copied,
                     ..same.clone()
                 };
-                let key = keys::customer(tenant, &row.profile.id);
-                self.writer(rows).put(Table::Customer, &key, &row);
+                self.store_customer(rows, tenant, &row.profile.id, &row);
             }
             return UpsertResult::Unchanged;
         }

@@ -32,6 +32,7 @@ use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 use strowger_model::voicemail::mailbox::VoicemailRow;
 use strowger_state::crm::personal_data::{ErasureAction, SubjectScanner};
+use strowger_state::store::read_row;
 use strowger_state::tables;
 
 use crate::Engine;
@@ -111,9 +112,7 @@ impl Engine {
         tenant: &TenantId,
         mut wish: EraseRequest,
     ) -> Result<Reply, Rejection> {
-        let Some(site) = self.site(tenant).cloned() else {
-            return Err(Rejection::NotFound(format!("tenant {tenant}")));
-        };
+        let site = self.known_site(tenant)?.clone();
         if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
             return Err(Rejection::Conflict(
                 "the marks are no valid ones".to_owned(),
@@ -350,8 +349,7 @@ impl Engine {
         tenant: &TenantId,
         (person, found): (&DataSubject, &[ErasureMatch]),
     ) -> Result<(ErasedCounts, Vec<RecordingId>), Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let traces = SubjectScanner::new(tenant, &site, person);
         let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
         for ErasureMatch { table, key } in found {
@@ -466,8 +464,7 @@ impl Engine {
     }
 
     pub(crate) fn is_erased_recording(&self, rows: &dyn Rows, id: RecordingId) -> bool {
-        let row = rows.get(Table::Recording, &id.0.to_be_bytes());
-        let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+        let row = read_row::<RecordingRow>(rows, Table::Recording, &id.0.to_be_bytes());
         let record = row.and_then(|row| read_cdr(rows, row.call));
         record.is_some_and(|record| record.is_erased)
     }
@@ -563,11 +560,6 @@ impl Engine {
         }
     }
 
-    /// The person of whom the last row was just erased. Replies that are kept may still name that person.
-    pub(crate) fn take_erased_subject(&mut self) -> Option<DataSubject> {
-        self.state.batch.forgotten.take()
-    }
-
     /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
     pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
         if self.state.erasures.is_empty()
@@ -581,10 +573,10 @@ impl Engine {
         }
         let wiped = self.state.nodes.values().map(|node| node.host.wiped);
         let wiped = wiped.min().unwrap_or(0);
-        let over = self.state.erasures.values();
-        let over =
-            over.filter(|row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
-        let over: Vec<ErasureId> = over.map(|row| row.id).collect();
+        let over = self
+            .state
+            .erasures
+            .keys_if(|_, row| (1..=wiped).contains(&row.index) && row.archive_objects.is_empty());
         for id in over {
             let Some(mut row) = self.state.erasures.remove(&id) else {
                 continue;

@@ -31,8 +31,7 @@ impl Engine {
         }: LeadInput,
     ) -> Result<Reply, Rejection> {
         self.check_can_annotate(tenant, (call, agent.as_ref()))?;
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let owner = fields.get(lead::OWNER).filter(|owner| !owner.is_empty());
         let is_there = |owner: &&String| site.agents.contains_key(&AgentId::from(owner.as_str()));
         if let Some(owner) = owner.filter(|owner| !is_there(owner)) {

@@ -10,10 +10,10 @@ use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::CaseChange;
-use strowger_model::crm::customer::{index_rows, read_customer};
+use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::merge::{MergedRow, merged_into, plan, read_merged};
-use strowger_model::crm::{Customer, HistorySubject, keys};
-use strowger_model::ids::{CallId, CustomerId, TenantId};
+use strowger_model::crm::{Customer, HistorySubject};
+use strowger_model::ids::{CustomerId, TenantId};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::outbound::task::dnc_entries;
@@ -107,13 +107,7 @@ impl Engine {
             &HistorySubject::Customer(id.clone()),
             old.into(),
         );
-        let mut writer = self.writer(rows);
-        writer.delete(Table::Customer, &keys::customer(tenant, id));
-        for (table, key) in index_rows(tenant, &old.profile) {
-            writer.delete(table, &key);
-        }
-        self.index_emails(rows, tenant, Some(&old.profile), None);
-        self.index_derived_profile(rows, Some(old), None);
+        self.delete_customer_row(rows, tenant, old);
     }
 
     /// Notes what the exchange itself knew about the customer who goes. Returns the present version of the other one.
@@ -129,8 +123,7 @@ impl Engine {
         }
         let answers = [new.offered.take(), old.offered.clone()];
         new.offered = answers.into_iter().flatten().max_by_key(|one| one.at);
-        let key = keys::customer(tenant, into);
-        self.writer(rows).put(Table::Customer, &key, &new);
+        self.store_customer(rows, tenant, into, &new);
         new.version
     }
 
@@ -193,9 +186,10 @@ impl Engine {
 
     /// There is one row for each customer and client company among those who gave up.
     fn rename_unreached(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
-        let own = self.state.unreached.values();
-        let own = own.filter(|row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
-        let own: Vec<CallId> = own.map(|row| row.id).collect();
+        let own = self
+            .state
+            .unreached
+            .keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
         for id in own {
             let Some(mut row) = self.state.unreached.remove(&id) else {
                 continue;

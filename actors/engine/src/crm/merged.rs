@@ -6,7 +6,7 @@
 
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::command::Rejection;
-use strowger_model::crm::case::{CaseList, CaseSearch, find_cases};
+use strowger_model::crm::case::{CaseList, find_cases};
 use strowger_model::crm::customer::{index_rows, read_customer};
 use strowger_model::crm::merge::{MergedRow, merged_into, read_merged};
 use strowger_model::crm::record::read_record;
@@ -19,6 +19,7 @@ use strowger_model::outbound::task::{Task, keys as task_keys, read_task, tasks_b
 use strowger_model::ports::{Rows, Table};
 
 use crate::Engine;
+use crate::crm::cases::first_cases;
 
 impl Engine {
     /// Goes on with customers who were merged: with one of them in each entry, so that no call waits for several.
@@ -68,8 +69,7 @@ impl Engine {
             let is_theirs = |record: &CdrRow| record.customer.as_ref() == Some(from);
             if let Some(mut record) = record.filter(is_theirs) {
                 record.customer = Some(into.clone());
-                let key = record.id.0.to_be_bytes();
-                self.writer(rows).put(Table::Cdr, &key, &record);
+                self.rewrite_cdr(rows, &record);
             }
         }
         page.len()
@@ -96,12 +96,7 @@ impl Engine {
     }
 
     fn move_cases(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
-        let search = CaseSearch {
-            lists: vec![CaseList::Customer(row.from.clone())],
-            most,
-            look_at: usize::MAX,
-            ..CaseSearch::default()
-        };
+        let search = first_cases(CaseList::Customer(row.from.clone()), most);
         let found = find_cases(rows, &row.tenant, &search, |_| true).cases;
         let count = found.len();
         for case in found {
@@ -211,8 +206,7 @@ impl Engine {
             return 1;
         };
         customer.version = last + 1;
-        let key = keys::customer(tenant, id);
-        self.writer(rows).put(Table::Customer, &key, &customer);
+        self.store_customer(rows, tenant, id, &customer);
         customer.version
     }
 

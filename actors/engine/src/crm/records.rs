@@ -19,6 +19,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::time::TimeMs;
+use strowger_state::store::read_row;
 
 use super::customers::UpsertResult;
 use crate::Engine;
@@ -32,8 +33,7 @@ impl Engine {
         expected: Option<u64>,
     ) -> Result<Reply, Rejection> {
         content.check().map_err(Rejection::Conflict)?;
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let kind = content.kind.clone();
         let spec = site.kind(&kind);
         let spec = spec.ok_or_else(|| Rejection::NotFound(format!("kind of record {kind}")))?;
@@ -224,8 +224,7 @@ impl Engine {
     ) {
         if let Some(oldest) = version.number.checked_sub(limits::VERSIONS_KEPT) {
             let key = keys::version(tenant, of, oldest);
-            let row = rows.get(Table::History, &key);
-            if let Some(row) = row.and_then(|row| decode_row::<Version>(&row)) {
+            if let Some(row) = read_row::<Version>(rows, Table::History, &key) {
                 self.forget_version(rows, &key, row.until);
             }
         }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::segmentation::{
@@ -15,7 +15,7 @@ use strowger_model::crm::segmentation::{
     SegmentationStep, SegmentedCustomer, Thresholds, counts_key, read_segmentation, segment_key,
     segmentation_key,
 };
-use strowger_model::crm::{Customer, DerivedProfile, LastOffer, OfferResult, keys};
+use strowger_model::crm::{Customer, DerivedProfile, LastOffer, OfferResult};
 use strowger_model::desktop::notes::WrapUpSummary;
 use strowger_model::ids::{CallId, CustomerId, TenantId, TenantKey};
 use strowger_model::limits;
@@ -190,8 +190,7 @@ impl Engine {
             );
             customer.offered = Some(offered);
         }
-        let key = keys::customer(tenant, id);
-        self.writer(rows).put(Table::Customer, &key, &customer);
+        self.store_customer(rows, tenant, id, &customer);
     }
 
     /// Sorts a customer now. Without a site, the standing stays as it is.
@@ -233,8 +232,7 @@ impl Engine {
     }
 
     fn store_sorted(&mut self, rows: &mut dyn Rows, before: &Customer, after: &Customer) {
-        let key = keys::customer(&after.tenant, &after.profile.id);
-        self.writer(rows).put(Table::Customer, &key, after);
+        self.store_customer(rows, &after.tenant, &after.profile.id, after);
         self.index_derived_profile(rows, Some(before), Some(after));
     }
 
@@ -406,10 +404,6 @@ impl Engine {
         if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
             return call.summary.strategy.clone();
         }
-        let mut new = self.state.batch.cdrs.iter();
-        match new.find(|cdr| cdr.call == id) {
-            Some(cdr) => cdr.summary.strategy.clone(),
-            None => read_cdr(rows, id)?.summary.strategy,
-        }
+        self.ended_call_cdr(rows, id)?.summary.strategy
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use strowger_model::command::{Rejection, Reply};
-use strowger_model::crm::case::{CaseList, CaseSearch, find_cases};
+use strowger_model::crm::case::{CaseList, find_cases};
 use strowger_model::crm::customer::read_customer;
 use strowger_model::crm::journal::{
     ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, UndoSkipReason,
@@ -23,8 +23,10 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::outbound::task::{Task, keys as task_keys, read_opt_out, tasks_by_index};
 use strowger_model::ports::{Rows, Table};
+use strowger_state::store::read_row;
 
 use crate::Engine;
+use crate::crm::cases::first_cases;
 use crate::crm::segmentation::{SegmentationInputs, Segmenter};
 
 struct UndoBatch<'b> {
@@ -91,10 +93,7 @@ impl Engine {
                 pause_ms = limits::UNDO_PAUSE_MS;
             }
             if run.is_undoing() {
-                self.state.set_deadline(
-                    self.state.meta.now.plus(pause_ms),
-                    Deadline::ImportUndo(tenant, id),
-                );
+                self.set_deadline_in(pause_ms, Deadline::ImportUndo(tenant, id));
             }
         }
     }
@@ -126,9 +125,7 @@ impl Engine {
         let rest = undo.remaining.saturating_sub(size);
         for seq in (rest..undo.remaining).rev() {
             let key = keys::journal_entry(tenant, run.id, seq);
-            let Some(mut entry) = self
-                .writer(rows)
-                .read::<JournalEntry>(Table::CustomerImport, &key)
+            let Some(mut entry) = read_row::<JournalEntry>(rows, Table::CustomerImport, &key)
             else {
                 continue;
             };
@@ -243,8 +240,7 @@ impl Engine {
             for (field, confirmation) in replaced.confirmed.clone() {
                 row.confirmed.entry(field).or_insert(confirmation);
             }
-            self.writer(rows)
-                .put(Table::Customer, &keys::customer(tenant, id), &row);
+            self.store_customer(rows, tenant, id, &row);
             self.mark_customer_dirty(tenant, id);
         }
         Ok(())
@@ -315,8 +311,7 @@ impl Engine {
             customer.last_contact_at = contact.last_contact_at;
         }
         customer.last_contact_at = customer.last_contact_at.max(newest.map(|row| row.at));
-        self.writer(rows)
-            .put(Table::Customer, &keys::customer(&tenant, id), &customer);
+        self.store_customer(rows, &tenant, id, &customer);
         self.mark_customer_dirty(&tenant, id);
         Ok(())
     }
@@ -326,12 +321,7 @@ impl Engine {
 /// lists imported customers at once.
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
-    let cases = CaseSearch {
-        lists: vec![CaseList::Customer(id.clone())],
-        most: 1,
-        look_at: usize::MAX,
-        ..CaseSearch::default()
-    };
+    let cases = first_cases(CaseList::Customer(id.clone()), 1);
     let tasks = tasks_by_index(
         rows,
         tenant,

@@ -8,7 +8,7 @@
 //! its record and on the customer's timeline in the same commit.
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
-use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, LegRole, LegRow};
 use strowger_model::command::{Action, Rejection};
 use strowger_model::crm::{Interaction, OfferResult, keys};
@@ -189,11 +189,7 @@ impl Engine {
 
     /// Has an agent's required fields checked later in this command. The talk is copied, as another may replace it.
     pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
-        let last = self
-            .state
-            .agents
-            .get(key)
-            .and_then(|agent| agent.workplace.last.as_ref());
+        let last = self.last_talk_of(key);
         if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
             self.state
                 .batch
@@ -341,11 +337,8 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
         let is_theirs = live.unwrap_or_else(|| {
-            let mut new = self.state.batch.cdrs.iter();
-            match new.find(|cdr| cdr.call == call) {
-                Some(cdr) => cdr.tenant == *tenant,
-                None => read_cdr(rows, call).is_some_and(|cdr| cdr.tenant == *tenant),
-            }
+            self.ended_call_cdr(rows, call)
+                .is_some_and(|cdr| cdr.tenant == *tenant)
         });
         if is_theirs {
             Ok(())

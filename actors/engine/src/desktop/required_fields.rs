@@ -25,15 +25,12 @@ fn talk_in(agent: &AgentRow, call: CallId) -> Option<&LastTalk> {
 impl Engine {
     /// A customer may change with this command, so the agents who await fields are checked again.
     pub(crate) fn recheck_required_fields(&mut self) {
-        let waiting: Vec<TenantKey<AgentId>> = self
+        for key in self
             .state
             .agents
-            .iter()
-            .filter(|(_, agent)| !agent.missing_fields().is_empty())
-            .map(|(key, _)| key.clone())
-            .collect();
-        for key in &waiting {
-            self.mark_fields_pending(key);
+            .keys_if(|_, agent| !agent.missing_fields().is_empty())
+        {
+            self.mark_fields_pending(&key);
         }
     }
 

@@ -12,7 +12,7 @@ use strowger_model::desktop::notes::{SummaryEntry, WrapUpSummary};
 use strowger_model::ids::TenantId;
 use strowger_model::limits;
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
-use strowger_model::ports::{Rows, Table};
+use strowger_model::ports::Rows;
 
 use super::outcomes::check_text;
 use crate::Engine;
@@ -93,8 +93,7 @@ impl Engine {
             let agent = end.agent.clone();
             let agent = agent.ok_or_else(|| Rejection::Conflict(what.to_owned()))?;
             let key = (tenant.clone(), agent);
-            let last = self.state.agents.get(&key);
-            let last = last.and_then(|agent| agent.workplace.last.as_ref());
+            let last = self.last_talk_of(&key);
             let is_last = last.is_some_and(|last| last.call == end.call);
             if end.outcome.is_none() || !is_last {
                 self.check_can_end_wrap_up(&key)?;
@@ -143,8 +142,7 @@ impl Engine {
                     let before = told(&cdr);
                     let is_other = cdr.summary.write(entry);
                     if is_other {
-                        let key = cdr.id.0.to_be_bytes();
-                        self.writer(rows).put(Table::Cdr, &key, &cdr);
+                        self.rewrite_cdr(rows, &cdr);
                     }
                     (cdr, before, is_other)
                 }

@@ -8,7 +8,6 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, TenantKey};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::security::usage::UsageRow;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;
@@ -49,17 +48,12 @@ impl Engine {
             self.store_forwarding(row);
         }
         let now = self.state.meta.now;
-        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        self.state
-            .usage
-            .get_or_insert_with(key, new)
-            .begin_emergency(now);
+        self.usage_row(key).begin_emergency(now);
     }
 
     pub(crate) fn emergency_call_ended(&mut self, key: TenantKey<Extension>) {
         let now = self.state.meta.now;
-        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        self.state.usage.get_or_insert_with(&key, new).emergency_at = Some(now);
+        self.usage_row(&key).emergency_at = Some(now);
     }
 
     /// True for a call that may be that of the service: one from outside.

@@ -28,7 +28,6 @@ use strowger_model::emergency::trunk_rank::TrunkRank;
 use strowger_model::ids::{CallId, Extension, TenantKey, TrunkName};
 use strowger_model::limits;
 use strowger_model::operations::event::Value;
-use strowger_model::security::usage::UsageRow;
 use strowger_model::site::{Site, uri_at};
 use strowger_model::time::TimeMs;
 use strowger_model::trunk::weighted_order;
@@ -223,11 +222,7 @@ impl Engine {
             if self.cleared_for(&key) >= limits::EMERGENCY_ROOM || !end(self) {
                 return false;
             }
-            let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-            self.state
-                .usage
-                .get_or_insert_with(&key, new)
-                .record_preemption(now);
+            self.usage_row(&key).record_preemption(now);
             return true;
         }
         let Some(trunk) = from.trunk.map(|trunk| (tenant, trunk)) else {

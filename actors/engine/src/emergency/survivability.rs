@@ -3,7 +3,7 @@
 //! A node that is cut off runs a private copy of the state machine, seeded by `State::survivability_rows`, so that
 //! emergency routing has one implementation. Only the CDRs of its calls come back to the replicated state.
 
-use strowger_model::call::cdr::{CdrRow, read_cdr};
+use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::Reply;
 use strowger_model::crm::Direction;
 use strowger_model::ids::CdrId;
@@ -12,24 +12,20 @@ use strowger_model::pbx::dial_plan::emergency_service;
 use strowger_model::ports::Rows;
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 
 impl Engine {
     /// Stores the CDR of a call that was connected without quorum, unless it is stored already.
     pub(crate) fn local_call_ended(&mut self, rows: &dyn Rows, mut cdr: CdrRow) -> Reply {
         let call = cdr.call;
-        if self.state.batch.cdrs.iter().any(|new| new.call == call)
-            || read_cdr(rows, call).is_some()
-        {
+        if self.ended_call_cdr(rows, call).is_some() {
             return Reply::Done;
         }
         (cdr.id, cdr.committed_at) = (CdrId(self.mint_id()), Some(self.state.meta.now));
         self.event(
             "call.arrived",
             call,
-            [
-                ("from", Value::from(cdr.from.as_str())),
-                ("to", cdr.to.as_str().into()),
-            ],
+            endpoints(cdr.from.as_str(), cdr.to.as_str()),
         );
         let site = self.site(&cdr.tenant).cloned();
         if let Some(service) = site

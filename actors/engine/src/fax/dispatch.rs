@@ -3,7 +3,7 @@
 use strowger_model::acd::stages::callback_dial::Anchor;
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::call::stage::Stage;
-use strowger_model::call::{Caller, Cause, Disposition, LegRole};
+use strowger_model::call::{Caller, Cause, Disposition};
 use strowger_model::command::{CallArrived, Rejection, Reply};
 use strowger_model::conversation::{
     ConversationRow, InboundMessage, InboundRouting, Medium, Message, MessageId, MessageStatus,
@@ -13,12 +13,12 @@ use strowger_model::deadline::Deadline;
 use strowger_model::fax::{FaxAttempt, FaxCall, FaxChange, FaxMailRow, header};
 use strowger_model::ids::{AccountId, CallId, Extension, TenantId};
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 use strowger_model::ports::Rows;
 use strowger_model::time::TimeMs;
 
 use crate::Engine;
 use crate::breaker::admission::DialTarget;
+use crate::call::legs::endpoints;
 use crate::trunk::channels::DialOutError;
 
 type Fax = (ConversationRow, Message);
@@ -248,10 +248,7 @@ impl Engine {
             .and_then(|site| site.fax_number(&line))
             .unwrap_or(&line)
             .clone();
-        let fields = [
-            ("from", Value::from(number.as_str())),
-            ("to", to.as_str().into()),
-        ];
+        let fields = endpoints(number.as_str(), to.as_str());
         let from = Caller {
             number,
             ..Caller::default()
@@ -303,24 +300,14 @@ impl Engine {
     ) -> Result<(), Cause> {
         let target = dial_target(message);
         let extension = (tenant.clone(), target.to.into());
-        let targets = self.extension_targets(&extension);
         if !self
             .site(tenant)
             .is_some_and(|site| site.extensions.contains_key(&extension.1))
         {
             self.begin_auto_dial(id, message.id.conversation.0, target);
-            return self.dial_out(id, None).map_err(|no_way| match no_way {
-                DialOutError::Limited(limit) => limit.cause(),
-                DialOutError::Full | DialOutError::Tried => Cause::CONGESTION,
-            });
+            return self.dial_out(id, None).map_err(DialOutError::cause);
         }
-        if targets.is_empty() {
-            return Err(Cause::NOT_REGISTERED);
-        }
-        for target in targets {
-            self.add_leg(id, LegRole::Extension(extension.1.clone()), target);
-        }
-        Ok(())
+        self.ring_extension(id, &extension)
     }
 
     fn fax_held_until(&self, (row, message): &Fax) -> Option<TimeMs> {

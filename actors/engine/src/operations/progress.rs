@@ -1,7 +1,7 @@
 //! How far the duties have come that one node carries out for all.
 
 use strowger_model::command::{Rejection, Reply};
-use strowger_model::ids::{NodeId, TenantId};
+use strowger_model::ids::NodeId;
 use strowger_model::keys::webhook_secret;
 use strowger_model::operations::event::Value;
 use strowger_model::operations::job::{JobKind, JobRow, QueueId};
@@ -69,14 +69,9 @@ impl Engine {
             let secret = (tenant.clone(), webhook_secret(webhook));
             self.state.batch.secrets.push((secret, None));
         }
-        let gone = self.state.progress.keys().filter(|(of, duty)| {
-            let mut all = site_jobs(site);
-            of == tenant && !all.any(|one| one == *duty)
-        });
-        let gone: Vec<(TenantId, ClusterJob)> = gone.cloned().collect();
-        for key in gone {
-            self.state.progress.remove(&key);
-        }
+        self.state
+            .progress
+            .remove_if(|(of, duty), _| of == tenant && !site_jobs(site).any(|one| one == *duty));
         for duty in site_jobs(site) {
             let (done, part) = match &duty {
                 ClusterJob::Report(_) => (self.state.meta.now.0, 0),

@@ -124,10 +124,9 @@ impl Engine {
         {
             row.is_to_mail = false;
         }
-        let faxes: Vec<_> = self.state.fax_mail.values().map(|row| row.id).collect();
-        for id in faxes.into_iter().filter(|id| id.index() <= hold.index) {
-            self.state.fax_mail.remove(&id.0);
-        }
+        self.state
+            .fax_mail
+            .remove_if(|_, row| row.id.index() <= hold.index);
         let sites = &self.state.sites;
         let is_mailed = |row: &JobCursor| {
             let (ClusterJob::Report(name), Some(own)) = (&row.duty, sites.get(&row.tenant)) else {

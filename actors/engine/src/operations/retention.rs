@@ -62,8 +62,7 @@ impl Engine {
         if has_backlog {
             next = limits::RECORDS_PRUNE_AGAIN_MS;
         }
-        self.state
-            .set_deadline(self.state.meta.now.plus(next), Deadline::Events);
+        self.set_deadline_in(next, Deadline::Events);
         old
     }
 

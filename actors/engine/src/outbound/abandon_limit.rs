@@ -3,12 +3,12 @@
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, Disposition, LegRole};
-use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, CampaignName, TenantKey};
 use strowger_model::outbound::compliance::{ComplianceRow, PredictiveCallStatus, compliance_key};
 use strowger_model::outbound::task::CallTask;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::DialerSpec;
+use strowger_state::store::read_row;
 
 use crate::Engine;
 
@@ -119,9 +119,7 @@ impl Engine {
             );
         }
         let day_key = compliance_key(&key, own.day);
-        let stored: Option<ComplianceRow> = rows
-            .get(Table::Compliance, &day_key)
-            .and_then(|row| decode_row(&row));
+        let stored = read_row::<ComplianceRow>(rows, Table::Compliance, &day_key);
         let limit = limit.or(stored.map(|row| row.limit_percent));
         let call = ComplianceRow {
             day: own.day,

@@ -24,10 +24,7 @@ impl Engine {
         rows: &mut dyn Rows,
         key: &TenantKey<CampaignName>,
     ) -> Result<(), Rejection> {
-        let site = self
-            .site(&key.0)
-            .cloned()
-            .ok_or_else(|| Rejection::NotFound(format!("tenant {}", key.0)))?;
+        let site = self.known_site(&key.0)?.clone();
         let (spec, now) = (campaign_of(&site, &key.1)?, self.state.meta.now);
         let interval = 60_000_u64.div_ceil(u64::from(spec.content.per_minute.max(1)));
         while self.has_agentless_room(&site, &key.1, now) {

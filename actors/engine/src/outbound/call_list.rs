@@ -74,8 +74,7 @@ impl Engine {
     ) -> Result<PlannedTask, Rejection> {
         // The customer may have been merged since the wish was written.
         wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
-        let site = self.site(tenant);
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?;
         let spec = campaign_of(site, &wish.campaign)?;
         check_wish(site, &wish)?;
         let address = spec
@@ -258,8 +257,7 @@ impl Engine {
         tenant: &TenantId,
         batch: TaskBatch,
     ) -> Result<Reply, Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let spec = campaign_of(&site, &batch.campaign)?;
         if batch.tasks.len() > limits::TASKS_PER_COMMAND {
             return Err(Rejection::Conflict("the batch is too large".to_owned()));
@@ -407,9 +405,7 @@ impl Engine {
         campaign: CampaignName,
         on: bool,
     ) -> Result<(), Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
-        campaign_of(&site, &campaign)?;
+        campaign_of(self.known_site(tenant)?, &campaign)?;
         // From here on, the user's choice counts instead of a restore's.
         let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
         self.state.meta.restore_hold.release(&held);

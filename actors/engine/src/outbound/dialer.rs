@@ -11,6 +11,7 @@ use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::Caller;
 use strowger_model::command::{Dial, Rejection, Reply, TaskReply};
 use strowger_model::crm::customer::read_customer;
+use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, CampaignName, Extension, TenantKey};
 use strowger_model::limits;
 use strowger_model::number::E164;
@@ -54,7 +55,7 @@ impl Engine {
         if is_paced && agent.activity != AgentActivity::Idle {
             return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
         }
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
+        let spec = self.agent_spec(key);
         // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
         let has_asked = !is_paced && self.state.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
@@ -132,8 +133,7 @@ impl Engine {
         is_paced: bool,
     ) -> Result<EligibleTask, Rejection> {
         let (tenant, agent) = &taker.key;
-        let whole = self.site(tenant).cloned();
-        let whole = whole.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let whole = self.known_site(tenant)?.clone();
         let site: &Site = &whole;
         let mut own = site.campaigns_of(agent);
         own.retain(|(name, spec)| {
@@ -302,5 +302,25 @@ impl Engine {
             self.count_dial(&key, id, today);
         }
         self.write_task(rows, Some(&before), task);
+    }
+
+    /// Starts a campaign's ring time on a call with a reserved agent. Other campaign calls have it in their stage.
+    ///
+    /// Runs with each trunk leg, so neither a wait for `cps_out` nor a trunk failover shortens the callee's ringing.
+    pub(crate) fn start_campaign_ring_timeout(&mut self, id: CallId) -> Option<()> {
+        let call = self
+            .state
+            .calls
+            .get(&id)
+            .filter(|call| self.has_level(3) && call.is_dialling_task())?;
+        let ring_ms = self
+            .site(&call.tenant)?
+            .campaign(&call.task.as_ref()?.campaign)?
+            .dialer
+            .ring_ms;
+        let until = self.state.meta.now.plus(ring_ms);
+        self.state.calls.get_mut(&id)?.ringing_mut()?.until = until;
+        self.state.set_deadline(until, Deadline::Call(id));
+        Some(())
     }
 }

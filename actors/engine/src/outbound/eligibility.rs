@@ -64,8 +64,7 @@ impl Engine {
         (tenant, name): &TenantKey<CampaignName>,
         how: Outreach<'_>,
     ) -> Result<EligibleTask, Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         let spec = campaign_of(&site, name)?;
         let nobody = || Rejection::NobodyDue(format!("no task of campaign {name} is due"));
         if !self.is_campaign_active(&site, name, spec) {

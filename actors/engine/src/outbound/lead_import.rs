@@ -51,8 +51,7 @@ impl Engine {
         tenant: &TenantId,
         mut batch: LeadBatch,
     ) -> Result<LeadsImported, Rejection> {
-        let site = self.site(tenant).cloned();
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?.clone();
         campaign_of(&site, &batch.campaign)?;
         if batch.leads.len() > limits::TASKS_PER_COMMAND {
             return Err(Rejection::Unreadable);

@@ -5,6 +5,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::outbound::compliance::{ComplianceRow, compliance_key};
 use strowger_model::outbound::dial_result::MACHINE_OUTCOME;
 use strowger_model::ports::{Rows, Table};
+use strowger_state::store::read_row;
 
 use crate::Engine;
 
@@ -22,9 +23,7 @@ impl Engine {
             .filter(|own| own.fate.is_some() && self.has_level(3))?;
         let campaign = (cdr.tenant.clone(), own.campaign.clone());
         let key = compliance_key(&campaign, own.day);
-        let mut day = self
-            .writer(rows)
-            .read::<ComplianceRow>(Table::Compliance, &key)?;
+        let mut day = read_row::<ComplianceRow>(rows, Table::Compliance, &key)?;
         let machines: i64 = if cdr.is_marked_machine() { 1 } else { -1 };
         day.machines = day.machines.checked_add_signed(machines)?;
         day.answered = day.answered.checked_add_signed(-machines)?;

@@ -1,8 +1,8 @@
 //! A campaign's SMS and e-mail in the outbox: content, limits, the last check before sending, and delivery status.
 
 use strowger_model::conversation::{
-    ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageSender,
-    MessageStatus, OutboundMessage, read,
+    ConversationParty, ConversationRow, Medium, Message, MessageContent, MessageId, MessageStatus,
+    OutboundMessage, read,
 };
 use strowger_model::crm::case::appointment::{BOOKING_HEADER, is_current_booking};
 use strowger_model::ids::AccountId;
@@ -13,7 +13,7 @@ use strowger_model::outbound::recipient::{
 };
 use strowger_model::outbound::task::{Task, TaskState, is_do_not_call, read_task};
 use strowger_model::ports::Rows;
-use strowger_model::security::spending::{Limit, Payer, SpendingRow};
+use strowger_model::security::spending::{Limit, Payer};
 use strowger_model::site::{CampaignSpec, ContentSpec, LimitSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_state::outbound::{TASK_HEADER, task_id};
@@ -131,10 +131,7 @@ impl Engine {
             Payer::Client(site.client_of_campaign(spec)?.clone()),
         );
         self.limits_of(&key).filter(|limits| limits.limits_cost())?;
-        let row = self
-            .state
-            .spending
-            .get_or_insert_with(&key, || SpendingRow::new(key.0.clone(), key.1.clone()));
+        let row = self.spending_row(&key);
         for (spent, period) in [(&mut row.day, now.day), (&mut row.month, now.month)] {
             *spent = spent.in_period(period);
             spent.cost = spent.cost.saturating_add(cost);
@@ -349,11 +346,9 @@ pub(crate) fn compose(
         to,
         subject,
         content,
-        sender: MessageSender::Automatic,
-        dedup: None,
         customer: task.customer.clone(),
         case: task.case,
         campaign: Some(task.campaign.clone()),
-        queue: None,
+        ..OutboundMessage::default()
     })
 }

@@ -17,7 +17,6 @@ mod predictive;
 mod refunds;
 mod responses;
 mod results;
-mod ring_time;
 mod shared_pacing;
 mod sharing;
 pub(crate) mod stages;

@@ -22,6 +22,7 @@ use strowger_model::outbound::task::{
 };
 use strowger_model::ports::{Rows, Table};
 use strowger_model::site::{CampaignSpec, Retry};
+use strowger_state::store::read_row;
 
 use crate::Engine;
 use crate::desktop::outcomes::check_text;
@@ -428,7 +429,7 @@ impl Engine {
         (why, call): (String, Option<CallId>),
     ) {
         let key = keys::dnc_entry(tenant, client, number);
-        let known = self.writer(rows).read::<OptOut>(Table::OptOut, &key);
+        let known = read_row::<OptOut>(rows, Table::OptOut, &key);
         // An import's entry is replaced, so that undoing the import leaves this request in force.
         if known.as_ref().is_none_or(OptOut::is_from_import) {
             let row = OptOut {

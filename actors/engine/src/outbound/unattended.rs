@@ -12,6 +12,7 @@ use strowger_model::ports::Rows;
 use strowger_model::site::{CampaignSpec, Site};
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 use crate::crm::customers::set_call_customer;
 use crate::outbound::eligibility::EligibleTask;
 
@@ -31,10 +32,7 @@ impl Engine {
             number: calling_number(&site, spec),
             ..Caller::default()
         };
-        let fields = [
-            ("from", Value::from(from.number.as_str())),
-            ("to", to.as_str().into()),
-        ];
+        let fields = endpoints(from.number.as_str(), to.as_str());
         let arrived = CallArrived {
             called: Some(number),
             ..CallArrived::new(task.tenant.clone(), address, node, epoch, from, to)

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use strowger_model::collections::remove_member;
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantKey};
@@ -127,23 +128,16 @@ impl Engine {
         let watched = (row.tenant, row.watched);
         // Its phone is told that it has ended.
         self.wake_watchers(&watched);
-        if let Some(keys) = self.state.watched.get_mut(&watched) {
-            keys.remove(key);
-            if keys.is_empty() {
-                self.state.watched.remove(&watched);
-            }
-        }
+        remove_member(&mut self.state.watched, &watched, key);
     }
 
     /// Ends the subscriptions of extensions and to extensions that have left the site.
     pub(crate) fn reconcile_subscriptions(&mut self, site: &Site) {
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
-        let rows = self.state.subscriptions.values();
-        let gone = rows.filter(|row| {
+        let gone = self.state.subscriptions.keys_if(|_, row| {
             row.tenant == site.tenant
                 && !(is_there(&row.by) && self.is_watchable(site, &row.watched))
         });
-        let gone: Vec<_> = gone.map(SubscriptionRow::key).collect();
         gone.iter().for_each(|key| self.end_subscription(key));
     }
 

@@ -21,16 +21,9 @@ impl Engine {
         site: &Site,
         times: Vec<OpenTimes>,
     ) {
-        let gone: Vec<TenantKey<HoursName>> = self
-            .state
+        self.state
             .hours
-            .keys()
-            .filter(|(of, name)| of == tenant && !site.hours.contains_key(name))
-            .cloned()
-            .collect();
-        for key in gone {
-            self.state.hours.remove(&key);
-        }
+            .remove_if(|(of, name), _| of == tenant && !site.hours.contains_key(name));
         for name in site.hours.keys() {
             let key = (tenant.clone(), name.clone());
             let before = self.state.hours.get(&key);
@@ -67,12 +60,7 @@ impl Engine {
         if self.state.hours_due.is_none_or(|due| due > now) {
             return;
         }
-        let due = self
-            .state
-            .hours
-            .iter()
-            .filter(|(_, row)| row.look_at <= now);
-        let due: Vec<TenantKey<HoursName>> = due.map(|(key, _)| key.clone()).collect();
+        let due = self.state.hours.keys_if(|_, row| row.look_at <= now);
         let counts_closures = self.has_level(3);
         for key in due {
             let Some(row) = self.state.hours.get_mut(&key) else {

@@ -11,7 +11,6 @@ use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{CallArrived, Dial, Rejection, Reply};
 use strowger_model::deadline::Deadline;
-use strowger_model::encoding::decode_row;
 use strowger_model::ids::{CallId, Extension, HoursName, LegId, RecordingId, TenantId};
 use strowger_model::number::E164;
 use strowger_model::operations::event::Value;
@@ -19,8 +18,10 @@ use strowger_model::pbx::dial_plan::{Destination, FeatureCode, route};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::recording::RecordingRow;
 use strowger_model::training::Training;
+use strowger_state::store::read_row;
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 
 impl Engine {
     pub(crate) fn dial(
@@ -120,10 +121,7 @@ impl Engine {
         call.stage = Stage::originating(until, wish);
         // The caller's leg follows with the answer.
         call.legs.clear();
-        let fields = [
-            ("from", Value::from(call.from.number.as_str())),
-            ("to", call.to.as_str().into()),
-        ];
+        let fields = endpoints(call.from.number.as_str(), call.to.as_str());
         if let Some(training) = training {
             (call.client, call.placed_by) = (None, Some(training.agent.clone()));
             call.training = Some(Box::new(training));
@@ -191,8 +189,7 @@ fn check_recording(
     tenant: &TenantId,
     recording: RecordingId,
 ) -> Result<(), Rejection> {
-    let row = rows.get(Table::Recording, &recording.0.to_be_bytes());
-    let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
+    let row = read_row::<RecordingRow>(rows, Table::Recording, &recording.0.to_be_bytes());
     // The answer is the same for one that never existed.
     if row.is_none_or(|row| row.tenant != *tenant) {
         return Err(Rejection::NotFound(format!("recording {recording}")));

@@ -9,7 +9,6 @@ use strowger_model::call::{Caller, Cause, Disposition, LegRole};
 use strowger_model::command::{CallArrived, Dial};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, ClientName, LegId, TenantId};
-use strowger_model::operations::event::Value;
 use strowger_model::outbound::task::dnc_entries;
 use strowger_model::pbx::dial_plan::Destination;
 use strowger_model::ports::Rows;
@@ -17,6 +16,7 @@ use strowger_model::site::Site;
 use strowger_state::State;
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 
 impl Engine {
     /// Rings the customer. `routes` are the destinations of the first and second party.
@@ -60,10 +60,7 @@ impl Engine {
             auto_answer: wish.auto_answer,
             answered: None,
         }));
-        let fields = [
-            ("from", Value::from(wish.extension.as_str())),
-            ("to", wish.to.as_str().into()),
-        ];
+        let fields = endpoints(wish.extension.as_str(), wish.to.as_str());
         self.event("call.dialled", id, fields);
         if let Some(party) = party {
             self.attach_matched_customer(&mut call, &site, party);

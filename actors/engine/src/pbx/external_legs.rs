@@ -44,7 +44,7 @@ impl Engine {
         id: CallId,
         key: &TenantKey<AgentId>,
     ) -> Option<LegId> {
-        let spec = self.site(&key.0)?.agents.get(&key.1)?;
+        let spec = self.agent_spec(key)?;
         let to = spec.outside.number.clone()?;
         let forwarded = spec
             .extension

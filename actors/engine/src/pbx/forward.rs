@@ -9,7 +9,7 @@
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{
-    Caller, Cause, DesiredLegState, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow,
+    Caller, Cause, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, QueueName};
@@ -148,18 +148,13 @@ impl Engine {
     }
 
     pub(crate) fn cancel_ringing_legs(&mut self, id: CallId) {
-        let legs = self.state.calls.legs_mut(id);
-        for leg in legs.filter(|leg| is_ringing_leg(leg)) {
-            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
-        }
+        self.end_legs(id, Cause::NO_ANSWER, is_ringing_leg);
     }
 
     /// Phones ring for a call that was forwarded: for as long as for any other.
     pub(crate) fn restart_ring_timeout(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::ringing(until);
-        }
+        self.set_stage(id, Stage::ringing(until));
         self.state.set_deadline(until, Deadline::Call(id));
     }
 

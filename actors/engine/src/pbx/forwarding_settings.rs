@@ -137,18 +137,10 @@ impl Engine {
 
     /// Forgets what extensions have set that are gone with a site, unless they may come back.
     pub(crate) fn reconcile_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
-        let is_gone = |key: &&TenantKey<Extension>| {
-            key.0 == site.tenant && !site.extensions.contains_key(&key.1)
-        };
-        let gone: Vec<_> = self
-            .state
-            .forwarding
-            .keys()
-            .filter(is_gone)
-            .cloned()
-            .collect();
-        for key in gone.iter().filter(|_| leaving == RemovalMode::Forgotten) {
-            self.state.forwarding.remove(key);
+        if leaving == RemovalMode::Forgotten {
+            self.state
+                .forwarding
+                .remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         }
     }
 }

@@ -58,7 +58,7 @@ impl Engine {
         } else {
             ReportPhrase::NightModeOn
         });
-        let language = self.station_language(station, self.agent_at(station).as_ref());
+        let language = self.station_language(station);
         self.play_feature_result(
             id,
             FeatureCodeReport {

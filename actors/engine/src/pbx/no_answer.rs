@@ -59,10 +59,7 @@ impl Engine {
     }
 
     fn stop_phones(&mut self, id: CallId, role: &LegRole, cause: Cause) {
-        let legs = self.state.calls.legs_mut(id);
-        for leg in legs.filter(|leg| is_ringing_leg(leg) && leg.role == *role) {
-            leg.want = DesiredLegState::End(cause);
-        }
+        self.end_legs(id, cause, |leg| is_ringing_leg(leg) && leg.role == *role);
     }
 
     /// Somebody declines at a screen while the phones of an extension ring, of which this leg is one. The

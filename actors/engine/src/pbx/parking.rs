@@ -35,10 +35,7 @@ impl Engine {
     /// until its transfer button parks the party that it holds.
     pub(crate) fn await_parking(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::ringing(until);
-            call.answer_first_leg();
-        }
+        self.answer_in_stage(id, Stage::ringing(until));
         self.state.set_deadline(until, Deadline::Call(id));
     }
 

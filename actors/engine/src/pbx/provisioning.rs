@@ -70,8 +70,7 @@ impl Engine {
             if !named.insert(mac) {
                 return conflict(format!("phone {mac} is there twice"));
             }
-            let site = self.site(tenant);
-            let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+            let site = self.known_site(tenant)?;
             if let Some(unknown) = spec.unknown_reference(site) {
                 return Err(Rejection::NotFound(unknown));
             }
@@ -165,11 +164,9 @@ impl Engine {
             return;
         }
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
-        let loses = |row: &&PhoneRow| {
+        let losing = self.state.phones.keys_if(|_, row| {
             row.spec.tenant == site.tenant && !row.spec.extensions.iter().all(is_there)
-        };
-        let losing = self.state.phones.values().filter(loses);
-        let losing: Vec<Mac> = losing.map(|row| row.spec.mac).collect();
+        });
         for phone in losing {
             let left = self.state.phones.get_mut(&phone).map_or(0, |row| {
                 row.spec.extensions.retain(is_there);
@@ -186,12 +183,10 @@ impl Engine {
     /// The cluster was founded from a backup. Phones whose passwords were lost with the key of the
     /// old cluster fetch new ones.
     pub(crate) fn reprovision_after_restore(&mut self, rows: &dyn Rows) {
-        let is_lost = |row: &&PhoneRow| {
+        let lost = self.state.phones.keys_if(|_, row| {
             let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));
             !row.is_due && self.sealed_secret(rows, &key).is_none()
-        };
-        let lost = self.state.phones.values().filter(is_lost);
-        let lost: Vec<Mac> = lost.map(|row| row.spec.mac).collect();
+        });
         for phone in lost {
             self.renew_phone_password(phone);
         }

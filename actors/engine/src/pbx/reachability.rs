@@ -114,8 +114,8 @@ impl Engine {
     }
 
     pub(crate) fn has_outside_phone(&self, key: &TenantKey<AgentId>) -> bool {
-        let spec = self.site(&key.0).and_then(|site| site.agents.get(&key.1));
-        spec.is_some_and(|spec| spec.outside.number.is_some())
+        self.agent_spec(key)
+            .is_some_and(|spec| spec.outside.number.is_some())
     }
 
     /// The best of an agent's phones that the site checks.
@@ -131,13 +131,10 @@ impl Engine {
 
     /// Forgets phones that a changed site checks no more.
     pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
-        let gone: Vec<TenantKey<PhoneName>> = self
+        let gone = self
             .state
             .failing
-            .keys()
-            .filter(|(of, phone)| *of == site.tenant && !is_checked(site, phone))
-            .cloned()
-            .collect();
+            .keys_if(|(of, phone), _| *of == site.tenant && !is_checked(site, phone));
         for key in gone {
             self.clear_phone_failure(&key);
         }

@@ -56,6 +56,22 @@ impl Engine {
         None
     }
 
+    /// Rings the phones of an extension for an automatic call, which follows no forwarding.
+    pub(crate) fn ring_extension(
+        &mut self,
+        id: CallId,
+        key: &TenantKey<Extension>,
+    ) -> Result<(), Cause> {
+        let targets = self.extension_targets(key);
+        if targets.is_empty() {
+            return Err(Cause::NOT_REGISTERED);
+        }
+        for target in targets {
+            self.add_leg(id, LegRole::Extension(key.1.clone()), target);
+        }
+        Ok(())
+    }
+
     /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
     pub(crate) fn no_answer_timeout_ms(
         &self,
@@ -105,9 +121,6 @@ impl Engine {
     }
 
     pub(crate) fn start_ring_timeout(&mut self, id: CallId) {
-        self.state.set_deadline(
-            self.state.meta.now.plus(limits::EXTENSION_RING_MS),
-            Deadline::Call(id),
-        );
+        self.set_deadline_in(limits::EXTENSION_RING_MS, Deadline::Call(id));
     }
 }

@@ -75,6 +75,10 @@ impl Engine {
         queue.map_or_else(Language::default, |queue| queue.treatment.language)
     }
 
+    pub(crate) fn station_language(&self, station: &TenantKey<Extension>) -> Language {
+        self.agent_language(&station.0, self.agent_at(station).as_ref())
+    }
+
     /// Wakes the nodes that tell the watchers of an extension, if there are any.
     pub(crate) fn wake_watchers(&mut self, extension: &TenantKey<Extension>) {
         if self.state.watched.contains_key(extension) {

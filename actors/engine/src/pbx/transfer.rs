@@ -152,7 +152,7 @@ impl Engine {
         };
         let due: Vec<LegId> = all.filter(is_due).map(|one| one.leg).collect();
         for leg in due {
-            let row = self.state.calls.get(&id).and_then(|call| call.leg(leg));
+            let row = self.state.calls.leg(id, leg);
             if row.is_some_and(|row| row.is_live() && row.want == DesiredLegState::Answer) {
                 self.mark_ending(id, leg, Cause::NORMAL);
             }

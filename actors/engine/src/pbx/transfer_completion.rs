@@ -6,8 +6,7 @@
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{
-    CallRow, Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole,
-    LegRow,
+    Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow,
 };
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{AgentId, CallId, Extension, LegId, QueueName};
@@ -87,7 +86,7 @@ impl Engine {
         // To a party of this very talk.
         let is_loop = call.connected_legs().any(is_there);
         self.begin_transfer_ringing(id, leg);
-        let first = self.state.calls.get(&id).and_then(CallRow::caller);
+        let first = self.state.calls.caller(id);
         let is_agent = first.is_some_and(|first| matches!(first.role, LegRole::Agent(_)));
         let refused = match leads_to {
             _ if is_loop => return Err(Cause::from_status(482)),

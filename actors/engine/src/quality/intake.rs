@@ -14,6 +14,7 @@ use strowger_model::quality::store::{SamplingQuotaRow, read_review, review_key, 
 use strowger_model::quality::{Contact, Origin, ReviewRequest, ReviewRow, ReviewState};
 use strowger_model::site::Site;
 use strowger_state::quality::candidates::Candidate;
+use strowger_state::store::read_row;
 
 use crate::Engine;
 
@@ -89,10 +90,8 @@ impl Engine {
                 continue;
             }
             let key = tenant_key(&work.tenant, &format!("{name}\0{}", work.agent));
-            let mut quota: SamplingQuotaRow = self
-                .writer(rows)
-                .read(Table::SamplingQuota, &key)
-                .unwrap_or_default();
+            let mut quota: SamplingQuotaRow =
+                read_row(rows, Table::SamplingQuota, &key).unwrap_or_default();
             quota
                 .drawn_at
                 .retain(|at| now.since(*at) < rule.days * limits::DAY_MS);

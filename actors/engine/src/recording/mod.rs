@@ -2,7 +2,6 @@
 
 mod control;
 mod policy;
-mod recheck;
 mod replicas;
 mod room;
 mod stages;

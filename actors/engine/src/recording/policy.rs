@@ -4,8 +4,8 @@
 //! It is evaluated whenever the call's row changes, so no way of starting or moving a call needs a rule
 //! of its own. Site changes, storage quota changes, sign-in and sign-out re-evaluate it too.
 
-use strowger_model::call::CallRow;
-use strowger_model::ids::CallId;
+use strowger_model::call::{CallRow, LegRole};
+use strowger_model::ids::{AgentId, CallId, TenantKey};
 use strowger_model::site::RecordRule;
 
 use crate::Engine;
@@ -38,5 +38,34 @@ impl Engine {
     /// True if the call's first party has opted out, or has come by a way that is never recorded.
     pub(crate) fn forbids_recording(&self, call: &CallRow) -> bool {
         call.recording.is_refused || self.rule_without_agents(call) == Some(RecordRule::Never)
+    }
+
+    /// Schedules a policy check of the `affected` calls for later in this commit, after a change outside their rows.
+    pub(crate) fn recheck_recordings(&mut self, affected: impl Fn(&CallRow) -> bool) {
+        if !self.has_level(3) {
+            return;
+        }
+        for id in self.state.calls.keys_if(|_, call| affected(call)) {
+            self.state.calls.mark_pending(&id);
+        }
+    }
+
+    /// The same for the calls at an agent's station, whose rule depends on who is signed in.
+    pub(crate) fn recheck_station_recordings(&mut self, key: &TenantKey<AgentId>) {
+        let Some(station) = self
+            .state
+            .agents
+            .get(key)
+            .and_then(|row| row.extension.clone())
+        else {
+            return;
+        };
+        self.recheck_recordings(|call| {
+            call.connected_legs().any(|leg| match &leg.role {
+                LegRole::Caller => call.from.extension.as_ref() == Some(&station),
+                LegRole::Extension(own) | LegRole::Supervisor(own) => *own == station,
+                LegRole::Agent(_) | LegRole::Trunk(..) => false,
+            })
+        });
     }
 }

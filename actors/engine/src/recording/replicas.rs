@@ -13,7 +13,6 @@ use strowger_model::ids::{NodeId, RecordingId};
 use strowger_model::ports::{Rows, Table};
 use strowger_model::recording::archive::ArchiveObject;
 use strowger_model::recording::{AudioReplica, RecordingRow, SealedKey};
-use strowger_model::voicemail::mailbox::{VoicemailKey, VoicemailRow};
 
 use crate::Engine;
 
@@ -119,13 +118,12 @@ impl Engine {
         if found.is_empty() {
             return;
         }
-        let lost = self.state.messages.values().filter(|row| row.is_lost);
-        let back = lost.filter(|row| found.contains(&row.id));
-        let back: Vec<VoicemailKey> = back.map(VoicemailRow::key).collect();
-        for key in back {
-            if let Some(row) = self.state.messages.get_mut(&key) {
-                row.is_lost = false;
-            }
+        for row in self
+            .state
+            .messages
+            .iter_mut_if(|row| row.is_lost && found.contains(&row.id))
+        {
+            row.is_lost = false;
         }
     }
 

@@ -101,8 +101,7 @@ impl Engine {
             return Ok(());
         }
         let tenant = &spec.tenant;
-        let site = self.site(tenant);
-        let site = site.ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))?;
+        let site = self.known_site(tenant)?;
         if let Some(agent) = &spec.agent
             && !site.agents.contains_key(agent)
         {
@@ -192,10 +191,11 @@ impl Engine {
         if leaving == RemovalMode::Kept {
             return;
         }
-        let left = |row: &TokenRow| row.spec.tenant == site.tenant && !row.spec.has_owner_in(site);
-        let tokens = self.state.tokens.values().filter(|row| left(row));
-        let tokens: Vec<TokenId> = tokens.map(|row| row.id).collect();
-        for token in tokens {
+        let orphans = self
+            .state
+            .tokens
+            .keys_if(|_, row| row.spec.tenant == site.tenant && !row.spec.has_owner_in(site));
+        for token in orphans {
             self.revoke_token(token);
         }
     }

@@ -232,12 +232,7 @@ impl Engine {
 
     pub(crate) fn lift_ban(&mut self, source: IpAddr) -> Reply {
         let source = source_of(source);
-        let own = self
-            .state
-            .bans
-            .keys()
-            .filter(|(banned, _)| *banned == source);
-        let own: Vec<BanKey> = own.cloned().collect();
+        let own = self.state.bans.keys_if(|(banned, _), _| *banned == source);
         if own.is_empty() {
             let mut around = self.state.bans.values().filter_map(BanRow::network);
             let around = around.find(|network| network.contains(&source));

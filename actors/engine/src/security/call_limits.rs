@@ -6,6 +6,7 @@
 //! emergency calls and callbacks.
 
 use strowger_model::call::{Caller, Cause, LegRow};
+use strowger_model::collections::remove_member;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, TenantId, TenantKey};
 use strowger_model::limits;
@@ -41,8 +42,7 @@ impl Engine {
         let key = (tenant.clone(), from.extension.clone()?);
         let cause = self.bound_reached(&key, to)?;
         let now = self.state.meta.now;
-        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        let row = self.state.usage.get_or_insert_with(&key, new);
+        let row = self.usage_row(&key);
         let found = match cause {
             Cause::QUEUED => UsageAnomaly::Queued,
             _ => UsageAnomaly::Crowded,
@@ -58,9 +58,7 @@ impl Engine {
             return;
         }
         let now = self.state.meta.now;
-        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        let row = self.state.usage.get_or_insert_with(key, new);
-        let found = row.record_excess_emergencies(now);
+        let found = self.usage_row(key).record_excess_emergencies(now);
         self.tell_unusual(key, found);
     }
 
@@ -77,10 +75,13 @@ impl Engine {
         }
         let home = &site.numbering.country;
         let abroad = to.filter(|to| is_international(*to, home));
-        let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-        let row = self.state.usage.get_or_insert_with(key, new);
-        let found = row.record_call(refused, abroad, now);
+        let found = self.usage_row(key).record_call(refused, abroad, now);
         self.tell_unusual(key, found);
+    }
+
+    pub(crate) fn usage_row(&mut self, key: &TenantKey<Extension>) -> &mut UsageRow {
+        let new = || UsageRow::new(key.0.clone(), key.1.clone(), self.state.meta.now);
+        self.state.usage.get_or_insert_with(key, new)
     }
 
     /// Says once what has become unusual about an extension, and looks again when it may be over.
@@ -120,13 +121,9 @@ impl Engine {
 
     /// Forgets the use of trunks by extensions that are gone, and begins to count for new limits.
     pub(crate) fn reconcile_usage(&mut self, site: &Site) {
-        let gone = |key: &&TenantKey<Extension>| {
-            key.0 == site.tenant && !site.extensions.contains_key(&key.1)
-        };
-        let gone: Vec<_> = self.state.usage.keys().filter(gone).cloned().collect();
-        for key in gone {
-            self.state.usage.remove(&key);
-        }
+        self.state
+            .usage
+            .remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         self.reconcile_spending(site);
     }
 
@@ -161,11 +158,6 @@ impl Engine {
         if legs.any(|leg| State::payer(call, leg).as_ref() == Some(&payer)) {
             return;
         }
-        if let Some(calls) = self.state.outward.get_mut(&payer) {
-            calls.remove(&id);
-            if calls.is_empty() {
-                self.state.outward.remove(&payer);
-            }
-        }
+        remove_member(&mut self.state.outward, &payer, &id);
     }
 }

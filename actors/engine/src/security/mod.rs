@@ -3,7 +3,6 @@
 mod access;
 mod bans;
 mod call_limits;
-mod encryption;
 mod forged_calls;
 mod guests;
 mod spending;

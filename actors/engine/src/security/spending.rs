@@ -120,7 +120,7 @@ impl Engine {
         self.spending_row(&key).record_hit(hit);
     }
 
-    fn spending_row(&mut self, key: &TenantKey<Payer>) -> &mut SpendingRow {
+    pub(crate) fn spending_row(&mut self, key: &TenantKey<Payer>) -> &mut SpendingRow {
         let new = || SpendingRow::new(key.0.clone(), key.1.clone());
         self.state.spending.get_or_insert_with(key, new)
     }
@@ -327,11 +327,9 @@ impl Engine {
 
     /// A site was put in force. Its limits hold for calls under way too, from now on.
     pub(crate) fn reconcile_spending(&mut self, site: &Site) {
-        let rows = self.state.spending.iter();
-        let gone = rows.filter(|(key, row)| {
+        let gone = self.state.spending.keys_if(|key, row| {
             key.0 == site.tenant && row.calls == 0 && self.limits_of(key).is_none()
         });
-        let gone: Vec<TenantKey<Payer>> = gone.map(|(key, _)| key.clone()).collect();
         for key in gone {
             self.state.spending.remove(&key);
         }

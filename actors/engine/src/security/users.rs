@@ -410,12 +410,11 @@ impl Engine {
     }
 
     pub(crate) fn end_sessions(&mut self, is_affected: impl Fn(&TokenRow) -> bool) {
-        let sessions = self
+        for session in self
             .state
             .tokens
-            .values()
-            .filter(|row| row.is_session && is_affected(row));
-        for session in sessions.map(|row| row.id).collect::<Vec<_>>() {
+            .keys_if(|_, row| row.is_session && is_affected(row))
+        {
             self.revoke_token(session);
         }
     }

@@ -177,9 +177,7 @@ impl Engine {
                     owners.share_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref())
                 });
                 for subject in share.into_iter().chain([subject]) {
-                    let quarter = (subject, quarter_of(cdr.ended_at));
-                    let changes = self.state.intervals.outcomes.entry(quarter).or_default();
-                    *changes.entry(outcome.name.clone()).or_default() += change;
+                    self.count_outcome_at(subject, cdr.ended_at, &outcome.name, change);
                 }
             }
         }
@@ -193,7 +191,7 @@ impl Engine {
         wait_ms: u64,
         how: Disposition,
     ) -> Fact {
-        let spec = self.site(&key.0).and_then(|site| site.queues.get(&key.1));
+        let spec = self.queue_spec(key);
         let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
         let short_ms = spec.map_or(limits::SHORT_ABANDON_MS, |spec| spec.short_abandon_ms);
         let in_target = wait_ms <= target_ms;
@@ -284,10 +282,11 @@ impl Engine {
         let Some(stopped) = stopped.filter(|at| now.since(*at) > limits::STANDSTILL_MS) else {
             return;
         };
-        let agents = self.state.agents.iter();
-        let wrapping = agents.filter(|(_, agent)| agent.shown == AgentState::WrapUp);
-        let wrapping: Vec<TenantKey<AgentId>> = wrapping.map(|(key, _)| key.clone()).collect();
-        for key in wrapping {
+        for key in self
+            .state
+            .agents
+            .keys_if(|_, agent| agent.shown == AgentState::WrapUp)
+        {
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
                 let from = agent.counted_to;
                 agent.exclude_interval(stopped, now);
@@ -435,8 +434,7 @@ impl Engine {
     /// Notes time that an agent has spent in wrap-up on the call that is wrapped up. Does nothing for other
     /// facts.
     fn note_wrap_up(&mut self, key: &TenantKey<AgentId>, queue: Option<&QueueName>, fact: Fact) {
-        let agent = self.state.agents.get(key);
-        let last = agent.and_then(|agent| agent.workplace.last.as_ref());
+        let last = self.last_talk_of(key);
         let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
         let Some(call) = last.map(|last| last.call) else {
             return;

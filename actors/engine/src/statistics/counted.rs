@@ -7,13 +7,13 @@ use strowger_model::acd::last_contact::{LastContactRow, contact_key};
 use strowger_model::acd::saved_position::redial_number;
 use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::CallRow;
-use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, CallId};
 use strowger_model::limits;
 use strowger_model::ports::{Rows, Table};
 use strowger_model::statistics::tally::Fact;
 use strowger_state::acd::queue_order::LiveWaitReason;
 use strowger_state::statistics::QueueContact;
+use strowger_state::store::read_row;
 
 use crate::Engine;
 
@@ -117,8 +117,7 @@ impl Engine {
         let (tenant, queue) = (call.tenant.clone(), &contact.queue);
         for at in [now, now.before(limits::RESOLVED_MS)] {
             let key = contact_key(at, &tenant, queue, caller);
-            let row = rows.get(Table::Contact, &key);
-            let row = row.and_then(|row| decode_row::<LastContactRow>(&row));
+            let row = read_row::<LastContactRow>(rows, Table::Contact, &key);
             let is_meant = |row: &LastContactRow| {
                 // A caller who was answered in this call is back from hold, or was passed on.
                 row.call != contact.call && now.since(row.at) <= limits::RESOLVED_MS

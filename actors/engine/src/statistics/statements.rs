@@ -73,8 +73,7 @@ impl Engine {
             };
             self.count_for_client(&cdr, &wrapped);
             cdr.counted.push(wrapped);
-            let key = cdr.id.0.to_be_bytes();
-            self.writer(rows).put(Table::Cdr, &key, &cdr);
+            self.rewrite_cdr(rows, &cdr);
         }
     }
 

@@ -22,22 +22,15 @@ use crate::Engine;
 impl Engine {
     /// Starts new and edited canaries. A rollback outlives edits, and its removal from the site for a while.
     pub(crate) fn reconcile_canaries(&mut self, before: Option<&Site>, site: &Site) {
-        let is_gone = |row: &&CanaryRow| {
+        let gone = self.state.canaries.keys_if(|_, row| {
             row.tenant == site.tenant
                 && !site.canaries.contains_key(&row.name)
                 && row.rollback.as_ref().is_none_or(|rollback| {
                     self.retention_age(None, rollback.at) > limits::REMOVED_KEPT_MS
                 })
-        };
-        let gone: Vec<String> = self
-            .state
-            .canaries
-            .values()
-            .filter(is_gone)
-            .map(|row| row.name.clone())
-            .collect();
-        for name in gone {
-            self.state.canaries.remove(&(site.tenant.clone(), name));
+        });
+        for key in gone {
+            self.state.canaries.remove(&key);
         }
         for (name, spec) in &site.canaries {
             let key = (site.tenant.clone(), name.clone());

@@ -8,7 +8,7 @@ use strowger_model::ports::{Rows, Table};
 use strowger_model::quality::{Contact, Origin, ReviewRequest};
 use strowger_model::recording::RecordingRow;
 use strowger_model::transcript::{TranscriptChange, TranscriptRow};
-use strowger_state::store::{Writer, truncate_for_audit};
+use strowger_state::store::{Writer, read_row, truncate_for_audit};
 
 use crate::Engine;
 
@@ -85,9 +85,7 @@ impl Engine {
         id: RecordingId,
         change: TranscriptChange,
     ) -> Result<Reply, Rejection> {
-        let recording = self
-            .writer(rows)
-            .read::<RecordingRow>(Table::Recording, &id.0.to_be_bytes());
+        let recording = read_row::<RecordingRow>(rows, Table::Recording, &id.0.to_be_bytes());
         let recording = recording.ok_or_else(|| Rejection::NotFound(format!("recording {id}")))?;
         let mut row = TranscriptRow {
             recording: id,

@@ -12,6 +12,7 @@ use std::net::SocketAddr;
 use strowger_model::call::{
     CallRow, Cause, DesiredLegState, Disposition, ForwardInfo, LegRole, LegRow, LegTarget,
 };
+use strowger_model::collections::remove_member;
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{CallId, Extension, LegId, TenantKey, TrunkName};
 use strowger_model::number::E164;
@@ -31,6 +32,15 @@ pub(crate) enum DialOutError {
     /// Every destination has been tried, or there is none.
     Tried,
     Limited(Limit),
+}
+
+impl DialOutError {
+    pub(crate) fn cause(self) -> Cause {
+        match self {
+            Self::Limited(limit) => limit.cause(),
+            Self::Full | Self::Tried => Cause::CONGESTION,
+        }
+    }
 }
 
 impl Engine {
@@ -97,13 +107,7 @@ impl Engine {
         if self.state.orphaned_legs.contains_key(&leg) {
             return;
         }
-        let Some(held) = self.state.channels.get_mut(trunk) else {
-            return;
-        };
-        held.remove(&leg);
-        if held.is_empty() {
-            self.state.channels.remove(trunk);
-        }
+        remove_member(&mut self.state.channels, trunk, &leg);
     }
 
     /// Gives back the channel of a leg that ended with `cause`.

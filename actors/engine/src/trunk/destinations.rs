@@ -36,7 +36,7 @@ impl Engine {
     /// A check found that a destination answers, or that it does not any more.
     pub(crate) fn record_destination_probe(&mut self, seen: DestinationProbeResult) -> Reply {
         let key = (seen.tenant, seen.trunk);
-        let spec = self.site(&key.0).and_then(|site| site.trunks.get(&key.1));
+        let spec = self.trunk_spec(&key);
         let is_checked = spec.is_some_and(|spec| {
             let mut destinations = spec.destinations.iter();
             spec.qualify_s > 0 && destinations.any(|choice| choice.what == seen.destination)

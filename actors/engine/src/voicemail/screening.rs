@@ -1,7 +1,6 @@
 //! Silence is no message. A new voicemail causes no MWI, event, e-mail or callback until the node that recorded it has
 //! checked it for speech. Without a verdict, it is delivered at its deadline.
 
-use strowger_model::call::cdr::read_cdr;
 use strowger_model::command::Reply;
 use strowger_model::crm::interaction::Channel;
 use strowger_model::crm::{Interaction, keys};
@@ -70,14 +69,7 @@ impl Engine {
 
     /// The customer's timeline was written at the hangup, and already names the message.
     fn unlink_voicemail(&mut self, rows: &mut dyn Rows, call: CallId, id: RecordingId) {
-        let unwritten = self
-            .state
-            .batch
-            .cdrs
-            .iter()
-            .find(|cdr| cdr.call == call)
-            .cloned();
-        let cdr = unwritten.or_else(|| read_cdr(rows, call));
+        let cdr = self.ended_call_cdr(rows, call);
         let prefix = cdr.and_then(|cdr| {
             Some(keys::contacts_at(
                 &cdr.tenant,

@@ -36,7 +36,7 @@ impl State {
     /// How the pools see an agent; `None` when the site does not know the agent.
     pub fn presence_of(&self, key: &TenantKey<AgentId>) -> Option<PoolPresence> {
         let agent = self.agents.get(key)?;
-        let spec = self.site(&key.0)?.agents.get(&key.1)?;
+        let spec = self.agent_spec(key)?;
         let state = agent.voice_state(self.stored_phone_state(agent));
         let at_work = agent.signed_in && agent.paused.is_none();
         Some(PoolPresence {

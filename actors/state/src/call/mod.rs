@@ -81,6 +81,14 @@ impl RowTable<CallRow> {
         self.get(&id).into_iter().flat_map(|call| &call.legs)
     }
 
+    pub fn leg(&self, id: CallId, leg: LegId) -> Option<&LegRow> {
+        self.get(&id)?.leg(leg)
+    }
+
+    pub fn caller(&self, id: CallId) -> Option<&LegRow> {
+        self.get(&id)?.caller()
+    }
+
     /// Like `legs`, and marks the call as changed.
     pub fn legs_mut(&mut self, id: CallId) -> impl Iterator<Item = &mut LegRow> {
         let call = self.get_mut(&id);

@@ -144,10 +144,7 @@ impl State {
 
     /// An agent as a lane sees them; `None` unless at work on that channel.
     pub fn lane_presence(&self, key: &TenantKey<AgentId>, medium: Medium) -> Option<PoolPresence> {
-        let (agent, spec) = (
-            self.agents.get(key)?,
-            self.site(&key.0)?.agents.get(&key.1)?,
-        );
+        let (agent, spec) = (self.agents.get(key)?, self.agent_spec(key)?);
         let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
         let working = agent.signed_in
             && agent.paused.is_none()

@@ -40,9 +40,7 @@ impl State {
         agents: &'a [TenantKey<AgentId>],
     ) -> impl Iterator<Item = &'a CallRow> {
         let invites = move |key: &TenantKey<CampaignName>, agent: &TenantKey<AgentId>| {
-            let own = self
-                .site(&agent.0)
-                .and_then(|site| site.agents.get(&agent.1));
+            let own = self.agent_spec(agent);
             let both = self
                 .campaign_spec(key)
                 .zip(own)

@@ -42,9 +42,7 @@ impl State {
             return false;
         }
         let row = self.campaigns.get(&(agent.0.clone(), name.clone()));
-        let own = self
-            .site(&agent.0)
-            .and_then(|site| site.agents.get(&agent.1));
+        let own = self.agent_spec(agent);
         let mut queues = self
             .agents
             .get(agent)

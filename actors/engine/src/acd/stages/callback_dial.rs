@@ -116,21 +116,9 @@ impl Engine {
 
     pub(crate) fn dial_customer(&mut self, id: CallId, row: &CallbackRow) -> Result<(), Cause> {
         let Some(extension) = row.from.extension.clone() else {
-            let dialled = self.dial_out(id, None);
-            return dialled.map_err(|no_way| match no_way {
-                DialOutError::Limited(limit) => limit.cause(),
-                DialOutError::Full | DialOutError::Tried => Cause::CONGESTION,
-            });
+            return self.dial_out(id, None).map_err(DialOutError::cause);
         };
-        let key = (row.tenant.clone(), extension);
-        let targets = self.extension_targets(&key);
-        if targets.is_empty() {
-            return Err(Cause::NOT_REGISTERED);
-        }
-        for target in targets {
-            self.add_leg(id, LegRole::Extension(key.1.clone()), target);
-        }
-        Ok(())
+        self.ring_extension(id, &(row.tenant.clone(), extension))
     }
 
     /// The customer has answered, and talks with the agent who was rung first, if one was.

@@ -190,9 +190,6 @@ impl Engine {
             self.index_callback(origin);
         }
         self.clear_call(id, (Disposition::NoAnswer, Cause::NO_ANSWER));
-        let legs = self.state.calls.legs_mut(id);
-        for leg in legs.filter(|leg| leg.is_live()) {
-            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
-        }
+        self.end_legs(id, Cause::NO_ANSWER, LegRow::is_live);
     }
 }

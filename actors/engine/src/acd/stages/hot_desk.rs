@@ -41,7 +41,7 @@ impl Engine {
         let Some(user) = user else {
             return self.run_feature_code(id, FeatureCode::SignIn, station);
         };
-        let language = self.station_language(station, user.agent_key().as_ref());
+        let language = self.agent_language(&station.0, user.agent_key().as_ref());
         if user.pin.is_none() || user.is_disabled || user.is_pin_locked(self.state.meta.now) {
             return self.refuse_hot_desk(id, language);
         }
@@ -50,14 +50,12 @@ impl Engine {
 
     fn prompt_for_pin(&mut self, id: CallId, language: Language, failures: u32) {
         let until = self.state.meta.now.plus(limits::PIN_TYPED_MS);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::HotDesk(HotDesk {
-                language,
-                failures,
-                until,
-            });
-            call.answer_first_leg();
-        }
+        let stage = Stage::HotDesk(HotDesk {
+            language,
+            failures,
+            until,
+        });
+        self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
     }
 

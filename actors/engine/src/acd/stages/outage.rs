@@ -8,7 +8,6 @@ use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
 use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 use strowger_model::pbx::dial_plan::route;
 
 use crate::Engine;
@@ -35,13 +34,12 @@ impl StageHandler for OutageNotice {
             return engine.leave_outage(call, self);
         }
         let until = engine.state.meta.now.plus(limits::OUTAGE_OFFER_MS);
-        if let Some(row) = engine.state.calls.get_mut(&call) {
-            row.stage = Stage::Outage(Self {
-                notice: None,
-                until,
-                ..self.clone()
-            });
-        }
+        let stage = Stage::Outage(Self {
+            notice: None,
+            until,
+            ..self.clone()
+        });
+        engine.set_stage(call, stage);
         engine.state.set_deadline(until, Deadline::Call(call));
     }
 
@@ -57,9 +55,7 @@ impl StageHandler for OutageNotice {
 impl Engine {
     fn leave_outage(&mut self, id: CallId, stage: &OutageNotice) {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::ringing(until);
-        }
+        self.set_stage(id, Stage::ringing(until));
         if let Some(next) = &stage.next {
             return self.continue_to_queue(id, next);
         }
@@ -103,11 +99,7 @@ impl Engine {
                 now,
             )
         };
-        let fields = [
-            ("queue", Value::from(row.queue.as_str())),
-            ("number", row.from.number.as_str().into()),
-        ];
-        self.event("callback.taken", id, fields);
+        self.emit_callback_taken(id, &row.queue, &row.from.number);
         // A caller who asks twice is called once, unless the first request is suspended.
         let earlier = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let state = earlier

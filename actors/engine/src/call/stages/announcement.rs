@@ -30,15 +30,13 @@ impl Engine {
         ending: (Disposition, Cause),
     ) {
         let until = self.state.meta.now.plus(limits::TELLING_MS);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Telling(FinalAnnouncement {
-                language,
-                what,
-                ending,
-                until,
-            });
-            call.answer_first_leg();
-        }
+        let stage = Stage::Telling(FinalAnnouncement {
+            language,
+            what,
+            ending,
+            until,
+        });
+        self.answer_in_stage(id, stage);
         self.state.set_deadline(until, Deadline::Call(id));
     }
 

@@ -5,7 +5,7 @@
 //! carrier sends it a round trip later.
 
 use strowger_model::call::stage::AwaitingAck;
-use strowger_model::call::{AckProof, CallRow, Cause, Disposition};
+use strowger_model::call::{AckProof, Cause, Disposition};
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::CallId;
 use strowger_model::limits;
@@ -21,7 +21,7 @@ impl StageHandler for AwaitingAck {
     /// A leg that is up for so long has its ACK, even if nobody has said so.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
-        let first = engine.state.calls.get(&call).and_then(CallRow::caller);
+        let first = engine.state.calls.caller(call);
         let answered_at = first.and_then(|first| first.answered_at);
         let until = answered_at.unwrap_or(now).plus(limits::ACK_MS);
         if until > now {

@@ -19,6 +19,7 @@ use strowger_model::limits;
 use strowger_model::operations::event::Value;
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::pbx::transfer::Talk;
+use strowger_model::ports::{Rows, Table};
 use strowger_model::security::access::AuditRow;
 use strowger_model::statistics::tally::Fact;
 use strowger_state::State;
@@ -187,6 +188,12 @@ impl Engine {
             .finished
             .insert(strowger_model::quality::Contact::Call(cdr.call));
         self.state.batch.cdrs.push(cdr);
+    }
+
+    /// Overwrites a CDR that an earlier entry has stored.
+    pub(crate) fn rewrite_cdr(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
+        self.writer(rows)
+            .put(Table::Cdr, &cdr.id.0.to_be_bytes(), cdr);
     }
 
     /// The length of the dialled number's trunk access code; `None` unless the number is external.

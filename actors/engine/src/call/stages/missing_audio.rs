@@ -61,16 +61,14 @@ impl Engine {
 
     /// An agent who was to hear a message before the customer is dialled hears that its sound is missing.
     fn callback_unplayed(&mut self, id: CallId, hearing: VoicemailPreview) {
-        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
-        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = self.callback_of_call(id);
         let spec = row.and_then(|row| self.queue_spec(&(row.tenant.clone(), row.queue.clone())));
         let language = spec.map(|spec| spec.treatment.language).unwrap_or_default();
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::VoicemailPreview(VoicemailPreview {
-                missing: Some(language),
-                ..hearing
-            });
-        }
+        let stage = Stage::VoicemailPreview(VoicemailPreview {
+            missing: Some(language),
+            ..hearing
+        });
+        self.set_stage(id, stage);
     }
 
     /// Somebody at a phone hears that the sound is missing. Then the call ends.
@@ -79,10 +77,7 @@ impl Engine {
         let call = self.state.calls.get(&id);
         let station =
             call.and_then(|call| Some((call.tenant.clone(), call.from.extension.clone()?)));
-        let language = station.map(|station| {
-            let agent = self.agent_at(&station);
-            self.station_language(&station, agent.as_ref())
-        });
+        let language = station.map(|station| self.station_language(&station));
         let words = (language.unwrap_or_default(), Announcement::SoundMissing);
         self.announce_and_hang_up(id, words, ANSWERED);
     }

@@ -10,7 +10,6 @@ mod arriving;
 mod bridged;
 mod clearing;
 mod connect;
-mod error_tone;
 mod failure;
 mod missing_audio;
 mod party_loss;

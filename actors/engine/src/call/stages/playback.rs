@@ -1,7 +1,8 @@
 //! The part that all stages have in common in which the exchange plays something to the caller, who talks with
 //! nobody: a tone, an announcement, a text, a recording, or the words of a mailbox.
 
-use strowger_model::call::{Cause, Disposition};
+use strowger_model::call::stage::TtsPreview;
+use strowger_model::call::{Cause, ConfirmationTone, Disposition};
 use strowger_model::ids::CallId;
 use strowger_model::ivr::speech::DtmfDigit;
 
@@ -48,3 +49,9 @@ impl<T: PlaybackStage> StageHandler for T {
         self.on_digit(engine, call, key);
     }
 }
+
+/// Tells a phone that the call it wanted to pick up is gone.
+impl PlaybackStage for ConfirmationTone {}
+
+/// Plays a text to an extension that the exchange has called.
+impl PlaybackStage for TtsPreview {}

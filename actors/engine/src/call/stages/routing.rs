@@ -33,6 +33,7 @@ use strowger_state::call::parties::lookup_number;
 use strowger_state::statistics::QueueContact;
 
 use crate::Engine;
+use crate::call::legs::make_fork_room;
 
 struct Entry {
     greeting: Option<BlobId>,
@@ -160,21 +161,11 @@ impl Engine {
         let Some(treatment) = self.queue_treatment(&queue).cloned() else {
             return;
         };
-        if let Some(visit) = self
-            .state
-            .calls
-            .get_mut(&id)
-            .and_then(|call| call.visit.as_mut())
-        {
+        if let Some(visit) = self.queue_entry_mut(id) {
             visit.expected_ms = expected_ms;
             visit.advert = treatment.advert.map(|(_, blob)| blob);
         }
-        let waiting = self
-            .state
-            .waiting
-            .get(&queue)
-            .map_or(0, std::collections::BTreeMap::len);
-        let waiting = u64::try_from(waiting).unwrap_or(u64::MAX);
+        let waiting = self.waiting_count(&queue);
         let has_room = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
             _ if is_rescue => {}
@@ -192,8 +183,7 @@ impl Engine {
             return self.overflow_call(id, &target, ExitCause::Unstaffed);
         }
         if let Some((most_ms, _)) = treatment.max_wait {
-            self.state
-                .set_deadline(self.state.meta.now.plus(most_ms), Deadline::Wait(id));
+            self.set_deadline_in(most_ms, Deadline::Wait(id));
         }
     }
 
@@ -337,7 +327,7 @@ impl Engine {
         (greeting, music): (Option<BlobId>, Option<BlobId>),
         forwarded: Option<&ForwardInfo>,
     ) -> Option<(Disposition, Cause)> {
-        let first = self.state.calls.get(&id).and_then(CallRow::caller);
+        let first = self.state.calls.caller(id);
         if first.is_some_and(|first| matches!(first.role, LegRole::Agent(_))) {
             // An agent cannot wait for an agent.
             return Some((Disposition::Rejected, Cause::FORBIDDEN));
@@ -500,9 +490,7 @@ impl Engine {
         }
         let until = self.state.meta.now.plus(spec.ring_ms);
         let forwarded = group.forwarded.clone();
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::ringing_group(until, group);
-        }
+        self.set_stage(id, Stage::ringing_group(until, group));
         self.state.set_deadline(until, Deadline::Call(id));
         for (member, targets) in turn {
             self.add_legs(id, &LegRole::Extension(member), targets, forwarded.as_ref());
@@ -589,9 +577,7 @@ impl Engine {
     pub(crate) fn enter_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get_mut(&id)?;
         // Phones may ring in vain between two menus, again and again.
-        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.prune_unanswered_legs();
-        }
+        make_fork_room(call);
         let (tenant, heard) = (call.tenant.clone(), call.prompts);
         // An extension may forward its calls to the flow from which they come.
         let (last, times) = self.state.batch.guided;
@@ -704,6 +690,13 @@ impl Engine {
                 | IvrAction::Bot,
                 _,
             ) => self.dial_anew(id),
+        }
+    }
+
+    /// The same, and fails the call if there is no way.
+    pub(crate) fn continue_ivr(&mut self, id: CallId, run: ScriptRun, next: IvrAction) {
+        if let Some(ending) = self.advance_ivr(id, run, next) {
+            self.fail_call(id, ending);
         }
     }
 

@@ -6,7 +6,6 @@
 //! Invariant: an agent has a draft about one talk only, and none about a talk that is over and wrapped up.
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
-use strowger_model::call::cdr::read_cdr;
 use strowger_model::call::{CallRow, LegRole};
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::DataSubject;
@@ -183,10 +182,8 @@ impl Engine {
         if let Some(call) = self.state.calls.get(&id) {
             return call.started_at;
         }
-        let mut new = self.state.batch.cdrs.iter();
-        let new = new.find(|cdr| cdr.call == id).map(|cdr| cdr.started_at);
-        let known = || read_cdr(rows, id).map(|cdr| cdr.started_at);
-        new.or_else(known).unwrap_or(self.state.meta.now)
+        self.ended_call_cdr(rows, id)
+            .map_or(self.state.meta.now, |cdr| cdr.started_at)
     }
 
     /// True while an agent is in a call, or wraps it up.
@@ -218,10 +215,11 @@ impl Engine {
                     person.is_in_call(call) && person.covers_client(|| call.client.clone())
                 })
         };
-        let agents = self.state.agents.iter();
-        let agents = agents.filter(|(key, agent)| key.0 == *tenant && is_theirs(agent));
-        let agents: Vec<TenantKey<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
-        for key in agents {
+        for key in self
+            .state
+            .agents
+            .keys_if(|key, agent| key.0 == *tenant && is_theirs(agent))
+        {
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
                 agent.workplace.draft = None;
             }

@@ -1,6 +1,5 @@
 //! The next call that an agent promises at the end of a talk. It becomes a task of a campaign.
 
-use strowger_model::call::cdr::read_cdr;
 use strowger_model::command::Rejection;
 use strowger_model::crm::case::{CaseChange, CaseEdit, NewCase};
 use strowger_model::crm::customer::read_customer;
@@ -87,11 +86,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
             return call.task.clone();
         }
-        let mut new = self.state.batch.cdrs.iter();
-        match new.find(|cdr| cdr.call == id) {
-            Some(cdr) => cdr.task.clone(),
-            None => read_cdr(rows, id)?.task,
-        }
+        self.ended_call_cdr(rows, id)?.task
     }
 
     /// A customer has agreed on a time for the next call: in the talk that goes on, or in the last one.

@@ -101,9 +101,7 @@ impl Engine {
             .bots
             .last_mut()?
             .status = status;
-        if let Some(ending) = self.advance_ivr(id, run, IvrAction::Leaves(target)) {
-            self.fail_call(id, ending);
-        }
+        self.continue_ivr(id, run, IvrAction::Leaves(target));
         Some(Ok(()))
     }
 }

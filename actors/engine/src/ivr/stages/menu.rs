@@ -80,9 +80,7 @@ impl Engine {
             ];
             self.event("call.looked_up", id, fields);
         }
-        if let Some(ending) = self.advance_ivr(id, run, next) {
-            self.fail_call(id, ending);
-        }
+        self.continue_ivr(id, run, next);
     }
 
     /// The caller has typed a part of an answer. Another node goes on with it if this one dies.
@@ -197,8 +195,6 @@ impl Engine {
         }
         let mut run = guided.run;
         let next = self.finish_record_step(id, &mut run, taken);
-        if let Some(ending) = self.advance_ivr(id, run, next) {
-            self.fail_call(id, ending);
-        }
+        self.continue_ivr(id, run, next);
     }
 }

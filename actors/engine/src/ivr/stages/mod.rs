@@ -4,4 +4,3 @@ pub(crate) mod bot;
 mod menu;
 mod secure_dtmf;
 mod spoken_answer;
-mod tts_preview;

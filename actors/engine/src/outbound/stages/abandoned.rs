@@ -100,8 +100,6 @@ impl Engine {
 
     fn enter_abandon_step(&mut self, id: CallId, stage: AbandonMessage) {
         self.state.set_deadline(stage.until, Deadline::Call(id));
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::AbandonMessage(stage);
-        }
+        self.set_stage(id, Stage::AbandonMessage(stage));
     }
 }

@@ -83,12 +83,11 @@ impl Engine {
 
     /// Ends the previews that may no longer be dialled.
     pub(crate) fn cancel_previews(&mut self, is_cancelled: impl Fn(&CallRow) -> bool) {
-        let calls = self
+        for id in self
             .state
             .calls
-            .values()
-            .filter(|call| call.is_preview() && is_cancelled(call));
-        for id in calls.map(|call| call.id).collect::<Vec<_>>() {
+            .keys_if(|_, call| call.is_preview() && is_cancelled(call))
+        {
             self.clear_call(id, SKIPPED);
         }
     }

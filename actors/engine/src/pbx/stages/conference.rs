@@ -16,7 +16,7 @@ use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::pbx::transfer::{Transfer, TransferProgress};
 
 use crate::Engine;
-use crate::call::legs::is_conference_invite;
+use crate::call::legs::{is_conference_invite, make_fork_room};
 use crate::call::stages::StageHandler;
 
 impl StageHandler for Conference {
@@ -50,15 +50,9 @@ impl StageHandler for Conference {
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         engine.seats_due(call);
         let now = engine.state.meta.now;
-        let Some(row) = engine.state.calls.get_mut(&call) else {
-            return;
-        };
-        let is_late = |leg: &&mut LegRow| {
+        engine.end_legs(call, Cause::NO_ANSWER, |leg| {
             is_conference_invite(leg) && leg.started_at.plus(limits::TRANSFER_RING_MS) <= now
-        };
-        for leg in row.legs.iter_mut().filter(is_late) {
-            leg.want = DesiredLegState::End(Cause::NO_ANSWER);
-        }
+        });
     }
 
     fn on_no_response(&self, engine: &mut Engine, call: CallId, leg: LegId) {
@@ -105,9 +99,7 @@ impl Engine {
         let site = self.site(&tenant).ok_or(Cause::FAILURE)?;
         let leads_to = route(site, |hours| self.is_open(&tenant, hours), by, to);
         let call = self.state.calls.get_mut(&id).ok_or(Cause::FAILURE)?;
-        if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
-            call.prune_unanswered_legs();
-        }
+        make_fork_room(call);
         let conference = call.open_up().ok_or(Cause::CONGESTION)?;
         conference.rings_since = now;
         call.update_hold_time(now);

@@ -242,13 +242,12 @@ impl Engine {
     /// Nobody is in the room yet: its call is the one of the first party that comes.
     fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
         self.prepare_room_recording(id, &room);
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Conference(Conference {
-                parties: vec![leg],
-                room: Some(room),
-                ..Conference::default()
-            });
-        }
+        let stage = Stage::Conference(Conference {
+            parties: vec![leg],
+            room: Some(room),
+            ..Conference::default()
+        });
+        self.set_stage(id, stage);
         self.party_event(id, "call.party_added", leg);
     }
 

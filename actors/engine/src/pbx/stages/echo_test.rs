@@ -22,23 +22,19 @@ impl StageHandler for EchoTest {
     }
 
     fn on_playback_finished(&self, engine: &mut Engine, call: CallId) {
-        if let Some(call) = engine.state.calls.get_mut(&call) {
-            call.stage = Stage::EchoTest(Self {
-                intro: None,
-                ..*self
-            });
-        }
+        let stage = Stage::EchoTest(Self {
+            intro: None,
+            ..*self
+        });
+        engine.set_stage(call, stage);
     }
 }
 
 impl Engine {
     pub(crate) fn start_echo_test(&mut self, id: CallId, station: &TenantKey<Extension>) {
         let until = self.state.meta.now.plus(limits::ECHO_TEST_MS);
-        let intro = Some(self.station_language(station, self.agent_at(station).as_ref()));
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::EchoTest(EchoTest { intro, until });
-            call.answer_first_leg();
-        }
+        let intro = Some(self.station_language(station));
+        self.answer_in_stage(id, Stage::EchoTest(EchoTest { intro, until }));
         self.state.set_deadline(until, Deadline::Call(id));
     }
 }

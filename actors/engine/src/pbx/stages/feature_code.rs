@@ -7,7 +7,6 @@ use strowger_model::call::stage::Stage;
 use strowger_model::command::Rejection;
 use strowger_model::ids::{AgentId, CallId, Extension, TenantKey};
 use strowger_model::ivr::feature_code_result::{FeatureCodeReport, ReportPhrase};
-use strowger_model::ivr::speech::Language;
 use strowger_model::limits;
 use strowger_model::pbx::dial_plan::FeatureCode;
 use strowger_model::pbx::follow_me::FollowMeChange;
@@ -34,7 +33,7 @@ impl Engine {
         };
         let result = self.phones_code(&code, station).unwrap_or(result);
         let report = FeatureCodeReport {
-            language: self.station_language(station, agent.as_ref()),
+            language: self.agent_language(&station.0, agent.as_ref()),
             result: match result {
                 Ok(()) => ConfirmationTone::Done,
                 Err(_) => ConfirmationTone::Refused,
@@ -66,7 +65,7 @@ impl Engine {
             (_, None) => said.push(ReportPhrase::NoAgent),
         }
         let report = FeatureCodeReport {
-            language: self.station_language(station, agent.as_ref()),
+            language: self.agent_language(&station.0, agent.as_ref()),
             result: ConfirmationTone::Refused,
             said,
         };
@@ -74,10 +73,7 @@ impl Engine {
     }
 
     pub(crate) fn play_feature_result(&mut self, id: CallId, report: FeatureCodeReport) {
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Reporting(report);
-            call.answer_first_leg();
-        }
+        self.answer_in_stage(id, Stage::Reporting(report));
     }
 
     fn agents_code(
@@ -288,15 +284,6 @@ impl Engine {
             said.extend(paused(Some(reason)));
         }
         said
-    }
-
-    /// The language that a phone hears: that of the first queue of its agent, or else of the site.
-    pub(crate) fn station_language(
-        &self,
-        station: &TenantKey<Extension>,
-        agent: Option<&TenantKey<AgentId>>,
-    ) -> Language {
-        self.agent_language(&station.0, agent)
     }
 }
 

@@ -13,12 +13,7 @@ use crate::call::stages::{StageHandler, unanswered_ending};
 
 impl StageHandler for Paging {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        if let Some(leg) = engine
-            .state
-            .calls
-            .get_mut(&call)
-            .and_then(|row| row.leg_mut(leg.id))
-        {
+        if let Some(leg) = engine.state.calls.leg_mut(call, leg.id) {
             leg.want = DesiredLegState::Answer;
         }
         engine.advance_page(call, self);

@@ -8,9 +8,9 @@ use strowger_model::ids::{CallId, TenantId};
 use strowger_model::ivr::feature_code_result::FeatureCodeReport;
 use strowger_model::ivr::speech::Language;
 use strowger_model::limits;
-use strowger_model::operations::event::Value;
 
 use crate::Engine;
+use crate::call::legs::endpoints;
 use crate::call::stages::playback::{ANSWERED, PlaybackStage};
 
 impl PlaybackStage for SlotReservation {
@@ -132,14 +132,7 @@ impl Engine {
             says: None,
             report: Some(FeatureCodeReport::parking_slot(announcement.language, slot)),
         });
-        self.event(
-            "call.dialled",
-            id,
-            [
-                ("from", Value::from(extension.as_str())),
-                ("to", slot.into()),
-            ],
-        );
+        self.event("call.dialled", id, endpoints(extension.as_str(), slot));
         self.state.calls.insert(call);
         self.state.set_deadline(until, Deadline::Call(id));
         for target in targets {
@@ -168,9 +161,6 @@ impl Engine {
             tenant.clone(),
             by.extension.clone().ok_or(Cause::FORBIDDEN)?,
         );
-        Ok((
-            slot.clone(),
-            self.station_language(&station, self.agent_at(&station).as_ref()),
-        ))
+        Ok((slot.clone(), self.station_language(&station)))
     }
 }

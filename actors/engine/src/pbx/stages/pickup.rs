@@ -6,7 +6,7 @@
 
 use strowger_model::call::stage::{Pickup, Stage};
 use strowger_model::call::{
-    CallRow, Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
+    Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState,
 };
 use strowger_model::ids::{CallId, LegId};
 use strowger_model::limits;
@@ -49,15 +49,13 @@ impl Engine {
 
     /// There is nothing left to take up.
     pub(crate) fn reject_with_tone(&mut self, id: CallId) {
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Confirming(ConfirmationTone::Refused);
-        }
+        self.set_stage(id, Stage::Confirming(ConfirmationTone::Refused));
     }
 
     /// The caller of `id` has been answered and takes up the other call. False if that call is gone, or
     /// somebody else has it.
     fn take_up(&mut self, id: CallId, what: &Pickup) -> bool {
-        let Some(caller) = self.state.calls.get(&id).and_then(CallRow::caller) else {
+        let Some(caller) = self.state.calls.caller(id) else {
             return false;
         };
         let caller = caller.id;
@@ -66,9 +64,7 @@ impl Engine {
             None => self.answer_instead((id, caller), what.call),
         };
         if taken {
-            if let Some(call) = self.state.calls.get_mut(&id) {
-                call.joined = Some(what.call);
-            }
+            self.record_join(id, Some(what.call));
             self.close_call(id, (Disposition::Answered, Cause::NORMAL));
         }
         taken

@@ -16,13 +16,12 @@ impl PlaybackStage for RecordingPlayback {
         let Some(from_ms) = skipped(key, at_ms) else {
             return;
         };
-        if let Some(call) = engine.state.calls.get_mut(&call) {
-            call.stage = Stage::Replaying(Self {
-                recording: self.recording,
-                from_ms,
-                since: now,
-                skips: self.skips.wrapping_add(1),
-            });
-        }
+        let stage = Stage::Replaying(Self {
+            recording: self.recording,
+            from_ms,
+            since: now,
+            skips: self.skips.wrapping_add(1),
+        });
+        engine.set_stage(call, stage);
     }
 }

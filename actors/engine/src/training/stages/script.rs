@@ -107,8 +107,6 @@ impl Engine {
         if turn == Turn::Trainee {
             self.state.set_deadline(next.until, Deadline::Call(id));
         }
-        if let Some(call) = self.state.calls.get_mut(&id) {
-            call.stage = Stage::Training(next);
-        }
+        self.set_stage(id, Stage::Training(next));
     }
 }

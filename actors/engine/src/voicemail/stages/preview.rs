@@ -7,7 +7,7 @@
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::stage::{Stage, VoicemailPreview};
-use strowger_model::call::{CallRow, Cause, Disposition, LegRow};
+use strowger_model::call::{Cause, Disposition, LegRow};
 use strowger_model::ids::{AgentId, CallId, RecordingId};
 use strowger_model::ivr::speech::{Announcement, DtmfDigit, Language};
 use strowger_model::limits;
@@ -80,8 +80,7 @@ impl Engine {
         if hearing.missing.is_none() {
             self.mark_recording_heard(hearing.message);
         }
-        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
-        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = self.callback_of_call(id);
         let next = row.and_then(|row| self.unheard_voicemail(row));
         // It is still new if its sound is missing.
         let next = next.filter(|next| *next != hearing.message);
@@ -101,8 +100,7 @@ impl Engine {
     /// The agent has hung up while a message was played. If the exchange does not call its customer by itself, and the
     /// agent has heard most of the message, nobody else is asked to hear it.
     fn leave_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
-        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
-        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = self.callback_of_call(id);
         let row = row.filter(|row| row.has_talked || self.not_called(row).is_some());
         let Some(origin) = row.map(|row| row.id) else {
             return;
@@ -131,8 +129,7 @@ impl Engine {
     /// Ends the callback of a customer who has talked with an agent since leaving the message. False if the
     /// customer has not.
     fn needs_no_call(&mut self, id: CallId) -> bool {
-        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
-        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = self.callback_of_call(id);
         let Some(row) = row.filter(|row| row.has_talked) else {
             return false;
         };
@@ -143,8 +140,7 @@ impl Engine {
     /// Ends the callback of somebody whom the exchange may not call: the number is closed, hidden, or only claimed.
     /// The agent is told so, and sees to it in another way. False for everybody else.
     pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
-        let origin = self.state.calls.get(&id).and_then(|call| call.callback);
-        let row = origin.and_then(|origin| self.state.callbacks.get(&origin));
+        let row = self.callback_of_call(id);
         let found = row.and_then(|row| Some((row.id, self.not_called(row)?)));
         let Some((origin, language)) = found else {
             return false;
@@ -164,7 +160,7 @@ impl Engine {
     }
 
     fn dial_behind_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
-        let agents = self.state.calls.get(&id).and_then(CallRow::caller);
+        let agents = self.state.calls.caller(id);
         if let Some(leg) = agents.map(|leg| leg.id) {
             self.dial_for_agent(id, leg, &hearing.agent);
         }

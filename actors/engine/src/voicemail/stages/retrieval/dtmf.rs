@@ -7,7 +7,6 @@ use strowger_model::ids::{CallId, MailboxName};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::limits;
-use strowger_model::security::usage::UsageRow;
 use strowger_model::site::Target;
 use strowger_model::voicemail::mailbox::{GreetingKind, MailboxAudio, VoicemailKey};
 use strowger_model::voicemail::prompts::VoicemailPrompt;
@@ -216,11 +215,7 @@ impl Engine {
             }
             MenuAnswer::Code { is_right: false } => {
                 for key in &extensions {
-                    let new = || UsageRow::new(key.0.clone(), key.1.clone(), now);
-                    self.state
-                        .usage
-                        .get_or_insert_with(key, new)
-                        .record_wrong_pin(now);
+                    self.usage_row(key).record_wrong_pin(now);
                 }
             }
             _ => {}
