@@ -1,5 +1,7 @@
 //! Selects an object from a list by its name.
 
+use std::str::FromStr;
+
 use axum::Json;
 
 use crate::error::ApiError;
@@ -17,4 +19,10 @@ pub fn find_by_name<T>(
         Some(place) => Ok(Json(list.swap_remove(place))),
         None => Err(ApiError::unknown_name(kind, name, list.iter().map(&key))),
     }
+}
+
+/// Parses an id from a request. A malformed one is reported like an unknown one.
+pub fn parse_id<T: FromStr>(kind: &str, text: &str) -> Result<T, ApiError> {
+    text.parse()
+        .map_err(|_| ApiError::not_found(format!("{kind} {text}")))
 }

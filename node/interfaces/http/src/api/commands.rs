@@ -5,19 +5,16 @@ use strowger_api as api;
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::monitoring::MonitorMode;
 use strowger_model::call::CallRow;
-use strowger_model::command::{Action, Command};
-use strowger_model::ids::{
-    AgentId, CallId, CustomerId, Extension, HoursName, LegId, NodeId, TrunkName,
-};
+use strowger_model::command::{Action, Command, LegAction};
+use strowger_model::ids::{AgentId, CallId, CustomerId, Extension, HoursName, TenantId, TrunkName};
 use strowger_model::pbx::follow_me::FollowMeChange;
-use strowger_model::time::TimeMs;
 use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
+use strowger_service::named::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::board::permit_callback;
-use super::acd::callbacks::parse_callback_id;
 use super::acd::membership;
 use super::call::dial;
 use super::call::transfer::{normalise_transfer, permit_consult_action};
@@ -41,10 +38,7 @@ pub async fn command(
             "use 1 to 128 characters",
         ));
     }
-    idempotency::prepare_response(&api::CommandOutcome {
-        later: begins_later(&reader, &action),
-        ..done(id.clone()).0
-    });
+    idempotency::prepare_response(&outcome(id.clone(), None, begins_later(&reader, &action)).0);
     execute(reader, id, action).await
 }
 
@@ -57,47 +51,63 @@ pub(super) async fn execute(
     reader.permit_command(&action)?;
     reader.count_command(&action)?;
     super::call::data::validate(&reader, &action)?;
-    let tenant = reader.tenant();
-    if let api::Action::CallCustomer { call, customer } = action {
-        let with = (parse_call_id(call)?, customer.map(CustomerId::from));
-        session::attach_customer(&reader, (id.clone(), tenant), with).await?;
-        return Ok(done(id));
-    }
-    if let api::Action::CallDial {
-        extension,
-        to,
-        auto_answer,
-        data,
-        caller_id,
-        customer_first,
-        timeout_ms,
-    } = action
-    {
-        let request = api::NewCall {
-            from: extension,
+    let given = (id.clone(), reader.tenant());
+    let call = match action {
+        api::Action::CallCustomer { call, customer } => {
+            let with = (parse_call_id(call)?, customer.map(CustomerId::from));
+            session::attach_customer(&reader, given, with).await?;
+            None
+        }
+        api::Action::CallDial {
+            extension,
             to,
             auto_answer,
             data,
             caller_id,
             customer_first,
             timeout_ms,
-        };
-        return dial::dial(&reader, (id, tenant), request).await;
-    }
-    if session::is_call_annotation(&action) {
-        session::annotate_call(&reader, (id.clone(), tenant), action).await?;
-        return Ok(done(id));
-    }
-    if tasks::is_task_command(&action) || current_customer::handles(&action) {
-        let given = (id.clone(), tenant);
-        let begun = match tasks::is_task_command(&action) {
-            true => tasks::run_task_command(&reader, given, action).await?,
-            false => current_customer::execute(&reader, given, action).await?,
-        };
-        let mut answer = done(id);
-        answer.0.call = begun.map(Into::into);
-        return Ok(answer);
-    }
+        } => {
+            let request = api::NewCall {
+                from: extension,
+                to,
+                auto_answer,
+                data,
+                caller_id,
+                customer_first,
+                timeout_ms,
+            };
+            Some(dial::dial(&reader, given, request).await?)
+        }
+        api::Action::Note { .. }
+        | api::Action::Outcome { .. }
+        | api::Action::Offer { .. }
+        | api::Action::Script { .. }
+        | api::Action::EndTalk { .. } => {
+            session::annotate_call(&reader, given, action).await?;
+            None
+        }
+        api::Action::TaskNext { .. }
+        | api::Action::TaskAgain { .. }
+        | api::Action::OptOut { .. } => tasks::run_task_command(&reader, given, action).await?,
+        api::Action::KeyField { .. }
+        | api::Action::CaseCall { .. }
+        | api::Action::Confirm { .. }
+        | api::Action::Lead { .. }
+        | api::Action::LeadCall { .. }
+        | api::Action::FaqOpened { .. } => {
+            current_customer::execute(&reader, given, action).await?
+        }
+        _ => return act(reader, given, action).await,
+    };
+    Ok(outcome(id, call, false))
+}
+
+/// Executes the actions that become a [`Command::Act`] and need no handler of their own.
+async fn act(
+    reader: Reader,
+    (id, tenant): (String, TenantId),
+    action: api::Action,
+) -> Result<Json<api::CommandOutcome>, ApiError> {
     reader.permit_leg(&action)?;
     reader.permit_call_control(&action)?;
     permit_consult_action(&reader, &action)?;
@@ -110,7 +120,7 @@ pub(super) async fn execute(
     let force = matches!(action, api::Action::NodeRemove { force: true, .. });
     let action = match membership::to_core_action(&reader, &action)? {
         Some(action) => action,
-        None => wanted(action, reader.now())?,
+        None => wanted(&reader, action)?,
     };
     if let Action::Forget { node } = action {
         // The group is changed before the command below could refuse a revoked token.
@@ -134,18 +144,16 @@ pub(super) async fn execute(
             .wait_applied(&call, |row| row.is_none_or(is_there))
             .await;
     }
-    let mut answer = done(id);
-    answer.0.later = later;
-    Ok(answer)
+    Ok(outcome(id, None, later))
 }
 
-fn done(id: String) -> Json<api::CommandOutcome> {
+fn outcome(id: String, call: Option<CallId>, later: bool) -> Json<api::CommandOutcome> {
     Json(api::CommandOutcome {
         id,
         outcome: "done".to_owned(),
         error: None,
-        call: None,
-        later: false,
+        call: call.map(Into::into),
+        later,
     })
 }
 
@@ -171,20 +179,11 @@ fn begins_later(reader: &Reader, action: &api::Action) -> bool {
 }
 
 pub(super) fn parse_call_id(call: String) -> Result<CallId, ApiError> {
-    call.parse()
-        .map_err(|_| ApiError::not_found(format!("live call {call}")))
+    parse_id("live call", &call)
 }
 
-fn parse_leg_id(leg: &str) -> Result<LegId, ApiError> {
-    leg.parse()
-        .map_err(|_| ApiError::not_found(format!("leg {leg}")))
-}
-
-fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
-    let node = |text: String| {
-        text.parse::<NodeId>()
-            .map_err(|_| ApiError::not_found(format!("node {text}")))
-    };
+fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
+    let now = reader.now();
     Ok(match action {
         api::Action::AgentSignIn { agent, extension } => Action::SignIn {
             agent: AgentId::from(agent),
@@ -235,9 +234,9 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             receive,
         } => Action::SendDtmf {
             call: parse_call_id(call)?,
-            leg: leg.as_deref().map(parse_leg_id).transpose()?,
+            leg: leg.map(|leg| parse_id("leg", &leg)).transpose()?,
             sequence: super::call::dtmf::sequence(digits, duration_ms, receive)?,
-            agent: session::own_agent(),
+            agent: reader.agent(),
         },
         api::Action::CallComplete { call } => Action::Complete {
             call: parse_call_id(call)?,
@@ -254,7 +253,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             call: parse_call_id(call)?,
             at: Extension::from(at),
             mode: monitoring_mode(mode.as_deref())?,
-            whisper_to: whisper_to.as_deref().map(parse_leg_id).transpose()?,
+            whisper_to: whisper_to.map(|leg| parse_id("leg", &leg)).transpose()?,
         },
         api::Action::CallJoin { call, to, by } => Action::Join {
             call: parse_call_id(call)?,
@@ -270,27 +269,6 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             place,
             by: by.map(Extension::from),
         },
-        api::Action::CallCustomer { .. }
-        | api::Action::CallDial { .. }
-        | api::Action::TaskNext { .. }
-        | api::Action::TaskAgain { .. }
-        | api::Action::OptOut { .. }
-        | api::Action::KeyField { .. }
-        | api::Action::Confirm { .. }
-        | api::Action::Lead { .. }
-        | api::Action::LeadCall { .. }
-        | api::Action::FaqOpened { .. }
-        | api::Action::QueueJoin { .. }
-        | api::Action::QueueLeave { .. }
-        | api::Action::QueuePause { .. }
-        | api::Action::QueuePenalty { .. }
-        | api::Action::QueueReset { .. }
-        | api::Action::CaseCall { .. } => {
-            return Err(ApiError::bad_request(
-                "this command is not supported here",
-                "see /v1/openapi.json",
-            ));
-        }
         api::Action::AgentWrapUp { agent } => Action::StartWrapUp {
             agent: AgentId::from(agent),
         },
@@ -313,15 +291,17 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             call: parse_call_id(call)?,
             agent: AgentId::from(agent),
         },
-        api::Action::NodeDrain { node: id } => Action::Drain {
-            node: node(id)?,
+        api::Action::NodeDrain { node } => Action::Drain {
+            node: parse_id("node", &node)?,
             on: true,
         },
-        api::Action::NodeUndrain { node: id } => Action::Drain {
-            node: node(id)?,
+        api::Action::NodeUndrain { node } => Action::Drain {
+            node: parse_id("node", &node)?,
             on: false,
         },
-        api::Action::NodeRemove { node: id, .. } => Action::Forget { node: node(id)? },
+        api::Action::NodeRemove { node, .. } => Action::Forget {
+            node: parse_id("node", &node)?,
+        },
         api::Action::HoursOverride {
             open: Some(_),
             for_s: None,
@@ -338,12 +318,10 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
         },
         api::Action::CallbackCancel { callback } => Action::Withdraw {
-            callback: parse_callback_id(&callback)?,
+            callback: parse_id("callback", &callback)?,
         },
         api::Action::CallbackTake { caller } => Action::CallBack {
-            caller: caller
-                .parse()
-                .map_err(|_| ApiError::not_found(format!("caller {caller}")))?,
+            caller: parse_id("caller", &caller)?,
         },
         api::Action::TrunkUse { trunk, on } => Action::UseTrunk {
             trunk: TrunkName::from(trunk),
@@ -386,23 +364,93 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, ApiError> {
             extension: Extension::from(extension),
             on,
         },
-        api::Action::CallHangup { .. }
-        | api::Action::Answer { .. }
-        | api::Action::Decline { .. }
-        | api::Action::Hold { .. }
-        | api::Action::Resume { .. }
-        | api::Action::CallLeg { .. }
-        | api::Action::CallSecret { .. }
-        | api::Action::Outcome { .. }
+        api::Action::CallHangup { call } => {
+            let call = parse_call_id(call)?;
+            // An agent's token hangs up only the agent's phone, not the whole call.
+            match reader.agent() {
+                Some(agent) => Action::Leave { call, agent },
+                None => Action::Hangup { call },
+            }
+        }
+        api::Action::Answer { call } => Action::Answer {
+            call: parse_call_id(call)?,
+            agent: reader.agent(),
+        },
+        api::Action::Decline { call } => Action::Decline {
+            call: parse_call_id(call)?,
+            agent: reader.agent(),
+        },
+        api::Action::Hold { call } => Action::Hold {
+            call: parse_call_id(call)?,
+            on: true,
+            agent: reader.agent(),
+        },
+        api::Action::Resume { call } => Action::Hold {
+            call: parse_call_id(call)?,
+            on: false,
+            agent: reader.agent(),
+        },
+        api::Action::CallLeg { call, leg, action } => Action::Leg {
+            call: parse_call_id(call)?,
+            leg: parse_id("leg", &leg)?,
+            action: match action {
+                api::LegAction::Answer => LegAction::Answer,
+                api::LegAction::Hold => LegAction::Hold,
+                api::LegAction::Resume => LegAction::Resume,
+                api::LegAction::Hangup => LegAction::Hangup,
+            },
+            agent: reader.agent(),
+        },
+        api::Action::CallSecret { call, secret } => Action::AskForSecret {
+            call: parse_call_id(call)?,
+            secret,
+            agent: reader.agent(),
+        },
+        api::Action::WrapUpMore { agent, ms } => Action::ExtendWrapUp {
+            agent: AgentId::from(agent),
+            by_ms: ms,
+        },
+        api::Action::WrapUpDone { agent } => Action::EndWrapUp {
+            agent: AgentId::from(agent),
+        },
+        api::Action::Help { agent, text } => Action::Help {
+            agent: AgentId::from(agent),
+            text: text.unwrap_or_default().replace('\r', ""),
+        },
+        api::Action::HelpSeen { agent } => Action::HelpSeen {
+            agent: AgentId::from(agent),
+        },
+        api::Action::Message { agent, text } => Action::Message {
+            agent: AgentId::from(agent),
+            text: text.replace('\r', ""),
+        },
+        // `execute` and `act` have dispatched these.
+        api::Action::CallCustomer { .. }
+        | api::Action::CallDial { .. }
         | api::Action::Note { .. }
+        | api::Action::Outcome { .. }
         | api::Action::Offer { .. }
         | api::Action::Script { .. }
         | api::Action::EndTalk { .. }
-        | api::Action::WrapUpMore { .. }
-        | api::Action::WrapUpDone { .. }
-        | api::Action::Help { .. }
-        | api::Action::HelpSeen { .. }
-        | api::Action::Message { .. } => session::to_core_action(action)?,
+        | api::Action::TaskNext { .. }
+        | api::Action::TaskAgain { .. }
+        | api::Action::OptOut { .. }
+        | api::Action::KeyField { .. }
+        | api::Action::CaseCall { .. }
+        | api::Action::Confirm { .. }
+        | api::Action::Lead { .. }
+        | api::Action::LeadCall { .. }
+        | api::Action::FaqOpened { .. }
+        | api::Action::QueueJoin { .. }
+        | api::Action::QueueLeave { .. }
+        | api::Action::QueuePause { .. }
+        | api::Action::QueuePenalty { .. }
+        | api::Action::QueueReset { .. } => {
+            return Err(ApiError::bad_request(
+                "this command is not supported here",
+                "see /v1/openapi.json",
+            ));
+        }
     })
 }
 

@@ -4,26 +4,20 @@ use axum::Json;
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_model::command::{Action, Command};
-use strowger_model::ids::CallId;
 use strowger_service::error::ApiError;
 use strowger_service::idempotency;
-use strowger_service::named::JsonResult;
+use strowger_service::named::{JsonResult, parse_id};
 use strowger_service::reader::Reader;
 
 pub async fn callbacks(reader: Reader) -> JsonResult<Vec<api::Callback>> {
     reader.callbacks().await
 }
 
-pub(crate) fn parse_callback_id(id: &str) -> Result<CallId, ApiError> {
-    id.parse()
-        .map_err(|_| ApiError::not_found(format!("callback {id}")))
-}
-
 pub async fn withdraw(
     reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let callback = parse_callback_id(&id)?;
+    let callback = parse_id("callback", &id)?;
     let act = Command::Act {
         id: String::new(),
         tenant: reader.tenant(),

@@ -1,11 +1,11 @@
 //! Calls that begin by command.
 
 use axum::Json;
-use strowger_api::{CommandOutcome, NewCall};
+use strowger_api::NewCall;
 use strowger_dialplan::directory::called_e164;
 use strowger_model::call::{Caller, Cause};
 use strowger_model::command::{Command, Dial, Reply};
-use strowger_model::ids::{Extension, TenantId};
+use strowger_model::ids::{CallId, Extension, TenantId};
 use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::Site;
 use strowger_platform::fault::code;
@@ -30,13 +30,22 @@ pub(crate) async fn originate_playback(
     tenant: TenantId,
     wish: Dial,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let command = Command::Dial {
-        id: String::new(),
-        tenant,
-        wish,
-    };
-    match reader.commit(&command).await? {
-        Reply::Call { call, .. } => Ok(Json(serde_json::json!({ "call": call.to_string() }))),
+    let call = originate(
+        reader,
+        &Command::Dial {
+            id: String::new(),
+            tenant,
+            wish,
+        },
+    )
+    .await?;
+    Ok(Json(serde_json::json!({ "call": call.to_string() })))
+}
+
+/// Commits a command that starts a call.
+pub(crate) async fn originate(reader: &Reader, command: &Command) -> Result<CallId, ApiError> {
+    match reader.commit(command).await? {
+        Reply::Call { call, .. } => Ok(call),
         other => Err(unexpected_reply(&other)),
     }
 }
@@ -45,7 +54,7 @@ pub async fn dial(
     reader: &Reader,
     (id, tenant): (String, TenantId),
     request: NewCall,
-) -> Result<Json<CommandOutcome>, ApiError> {
+) -> Result<CallId, ApiError> {
     let options = reader.dial_options(&request)?;
     let NewCall {
         from: extension,
@@ -67,8 +76,9 @@ pub async fn dial(
         return Err(ApiError::bad_request(what, "enter the number as dialled"));
     }
     let to = reader.resolve_redial(&tenant, &extension, to)?;
-    let to = forwarding::normalise_numbers(reader, vec![to]).await;
-    let to = to.into_iter().next().unwrap_or_default();
+    let to = forwarding::normalise_numbers(reader, vec![to])
+        .await
+        .concat();
     let extension = Extension::from(extension);
     let site = reader.site().ok();
     let from = Caller::from_extension(extension.clone());
@@ -82,22 +92,8 @@ pub async fn dial(
         data,
         options,
     };
-    let command = Command::Dial {
-        id: id.clone(),
-        tenant,
-        wish,
-    };
-    let reply = reader.commit(&command).await;
-    match reply.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))? {
-        Reply::Call { call, .. } => Ok(Json(CommandOutcome {
-            id,
-            outcome: "done".to_owned(),
-            error: None,
-            call: Some(call.into()),
-            later: false,
-        })),
-        other => Err(unexpected_reply(&other)),
-    }
+    let call = originate(reader, &Command::Dial { id, tenant, wish }).await;
+    call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))
 }
 
 /// Adds the dial plan's reason, which the state machine's sealed text lacks. The desktop translates these phrases.

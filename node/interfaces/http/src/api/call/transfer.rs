@@ -58,7 +58,8 @@ pub(crate) async fn normalise_transfer(
             next,
         ));
     }
-    let found = forwarding::normalise_numbers(reader, vec![std::mem::take(to)]).await;
-    *to = found.into_iter().next().unwrap_or_default();
+    *to = forwarding::normalise_numbers(reader, vec![std::mem::take(to)])
+        .await
+        .concat();
     Ok(action)
 }

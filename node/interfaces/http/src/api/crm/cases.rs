@@ -18,7 +18,7 @@ use strowger_model::crm::case::{
     CountBy, NOBODY, NewCase, PLACE_BYTES, SlaDuration,
 };
 use strowger_model::crm::{Case, CaseSpec, HistorySubject};
-use strowger_model::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
+use strowger_model::ids::{AgentId, CallId, ClientName, CustomerId, KindName};
 use strowger_model::limits::DAY_MS;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
@@ -27,6 +27,7 @@ use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, reso
 use strowger_service::crm::fields;
 use strowger_service::desktop::notes;
 use strowger_service::error::{ApiError, Body};
+use strowger_service::named::parse_id;
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::access_scope::{AccessScope, CaseScope};
 use strowger_service::view;
@@ -83,14 +84,6 @@ impl Filter {
         ];
         !is_other.contains(&true)
     }
-}
-
-fn missing(id: impl std::fmt::Display) -> ApiError {
-    ApiError::not_found(format!("case {id}"))
-}
-
-fn case_named(id: &str) -> Result<CaseId, ApiError> {
-    id.parse().map_err(|_| missing(id))
 }
 
 /// The owner that a text names: as the site writes it, or an agent by the id.
@@ -229,7 +222,7 @@ pub async fn history(
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, ApiError> {
-    let of = HistorySubject::Case(case_named(&id)?);
+    let of = HistorySubject::Case(parse_id("case", &id)?);
     records::history(&context, of, format!("case {id}"), past).await
 }
 
@@ -530,7 +523,7 @@ pub async fn remove(
     reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let case = case_named(&id)?;
+    let case = parse_id("case", &id)?;
     reader.propose(None, CrmChange::DeleteCase { case }).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }

@@ -24,7 +24,6 @@ use strowger_service::security::principal::set_audit_target;
 
 use crate::api::call::dial;
 use crate::api::commands::parse_call_id;
-use crate::api::desktop::session::own_agent;
 use crate::limits;
 
 /// A text with at most so many days means in how many days, and not a year.
@@ -112,7 +111,7 @@ pub(crate) async fn save_lead(
     }
     let lead = LeadInput {
         call,
-        agent: own_agent(),
+        agent: reader.agent(),
         fields: fields.clone(),
     };
     reader
@@ -141,7 +140,7 @@ pub(crate) async fn call_lead(
     lead: String,
 ) -> Result<Option<CallId>, ApiError> {
     set_audit_target(&lead);
-    let agent = own_agent().ok_or_else(|| {
+    let agent = reader.agent().ok_or_else(|| {
         let what = "only an agent can place this call";
         ApiError::bad_request(what, "use the agent's token")
     })?;
@@ -160,19 +159,14 @@ pub(crate) async fn call_lead(
         let what = format!("lead {lead} is not on your list, or its customer has no number");
         ApiError::bad_request(what, "see `leads` in /v1/desk")
     })?;
-    let begun = dial::dial(
-        reader,
-        (id, tenant),
-        api::NewCall {
-            from: station,
-            to: number.to_string(),
-            auto_answer: true,
-            data: BTreeMap::new(),
-            caller_id: None,
-            customer_first: false,
-            timeout_ms: None,
-        },
-    )
-    .await?;
-    Ok(begun.0.call.and_then(|call| call.parse().ok()))
+    let call = api::NewCall {
+        from: station,
+        to: number.to_string(),
+        auto_answer: true,
+        data: BTreeMap::new(),
+        caller_id: None,
+        customer_first: false,
+        timeout_ms: None,
+    };
+    dial::dial(reader, (id, tenant), call).await.map(Some)
 }

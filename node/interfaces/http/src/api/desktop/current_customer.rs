@@ -6,10 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::extract::Path;
 use strowger_api as api;
 use strowger_model::call::CallRow;
-use strowger_model::command::{Command, CrmChange, Reply};
+use strowger_model::command::{Command, CrmChange};
 use strowger_model::crm::{Case, Customer, Profile};
 use strowger_model::ids::{CallId, CustomerId, TenantId};
-use strowger_service::commit::unexpected_reply;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Bypass, Reader, Unscoped, WritableCall};
@@ -17,24 +16,13 @@ use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::set_audit_target;
 use strowger_service::view::desktop::unknown_caller;
 
+use crate::api::call::dial::originate;
 use crate::api::commands::parse_call_id;
 use crate::api::crm::{customers, leads};
 use crate::limits;
 
 /// The field of customers with which an unknown caller becomes one.
 const NAME: &str = "name";
-
-pub(crate) fn handles(action: &api::Action) -> bool {
-    matches!(
-        action,
-        api::Action::KeyField { .. }
-            | api::Action::CaseCall { .. }
-            | api::Action::Confirm { .. }
-            | api::Action::Lead { .. }
-            | api::Action::LeadCall { .. }
-            | api::Action::FaqOpened { .. }
-    )
-}
 
 /// Carries out such a command. Returns the call that it has begun.
 pub(crate) async fn execute(
@@ -197,9 +185,5 @@ async fn call_back(
         .map(|station| ("extension", station.as_str()));
     reader.permit_resources(station)?;
     let change = CrmChange::CallFor(agent.clone(), case.id);
-    let command = Command::Crm { id, tenant, change };
-    match reader.commit(&command).await? {
-        Reply::Call { call, .. } => Ok(call),
-        other => Err(unexpected_reply(&other)),
-    }
+    originate(reader, &Command::Crm { id, tenant, change }).await
 }

@@ -1,21 +1,19 @@
 //! The screens of agents: all that one shows in one answer, and the commands that agents give there.
 //!
-//! With an agent's token a command acts for that agent alone: it hangs up one phone and not the whole call,
-//! and it writes only about own talks.
+//! With an agent's token, a command writes only to that agent's own calls.
 
 use axum::Json;
 use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::DeskQuery;
-use strowger_model::command::{Action, Command, CrmChange, LegAction, WrapUpSubmission};
+use strowger_model::command::{Action, Command, CrmChange, WrapUpSubmission};
 use strowger_model::crm::OfferResult;
 use strowger_model::desktop::session::WrapUpDraft;
-use strowger_model::ids::{AgentId, CallId, CustomerId, TenantId};
+use strowger_model::ids::{CallId, CustomerId, TenantId};
 use strowger_platform::masking::HIDDEN;
 use strowger_service::desktop::notes::{self, DraftKind};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
-use strowger_service::security::principal::Principal;
 use strowger_service::view;
 
 use crate::api::commands::parse_call_id;
@@ -27,93 +25,6 @@ pub async fn desk(
     Query(wanted): Query<DeskQuery>,
 ) -> Result<Json<api::Desk>, ApiError> {
     reader.desk(wanted.agent).await.map(Json)
-}
-
-pub(crate) fn own_agent() -> Option<AgentId> {
-    Principal::current().ok()?.agent()
-}
-
-pub(crate) fn to_core_action(action: api::Action) -> Result<Action, ApiError> {
-    let text = |text: String| text.replace('\r', "");
-    Ok(match action {
-        api::Action::CallHangup { call } => {
-            let call = parse_call_id(call)?;
-            match own_agent() {
-                Some(agent) => Action::Leave { call, agent },
-                None => Action::Hangup { call },
-            }
-        }
-        api::Action::Answer { call } => Action::Answer {
-            call: parse_call_id(call)?,
-            agent: own_agent(),
-        },
-        api::Action::Decline { call } => Action::Decline {
-            call: parse_call_id(call)?,
-            agent: own_agent(),
-        },
-        api::Action::Hold { call } => Action::Hold {
-            call: parse_call_id(call)?,
-            on: true,
-            agent: own_agent(),
-        },
-        api::Action::Resume { call } => Action::Hold {
-            call: parse_call_id(call)?,
-            on: false,
-            agent: own_agent(),
-        },
-        api::Action::CallLeg { call, leg, action } => Action::Leg {
-            call: parse_call_id(call)?,
-            leg: leg
-                .parse()
-                .map_err(|_| ApiError::not_found(format!("leg {leg}")))?,
-            action: match action {
-                api::LegAction::Answer => LegAction::Answer,
-                api::LegAction::Hold => LegAction::Hold,
-                api::LegAction::Resume => LegAction::Resume,
-                api::LegAction::Hangup => LegAction::Hangup,
-            },
-            agent: own_agent(),
-        },
-        api::Action::CallSecret { call, secret } => Action::AskForSecret {
-            call: parse_call_id(call)?,
-            secret,
-            agent: own_agent(),
-        },
-        api::Action::WrapUpMore { agent, ms } => Action::ExtendWrapUp {
-            agent: AgentId::from(agent),
-            by_ms: ms,
-        },
-        api::Action::WrapUpDone { agent } => Action::EndWrapUp {
-            agent: AgentId::from(agent),
-        },
-        api::Action::Help { agent, text: words } => Action::Help {
-            agent: AgentId::from(agent),
-            text: text(words.unwrap_or_default()),
-        },
-        api::Action::HelpSeen { agent } => Action::HelpSeen {
-            agent: AgentId::from(agent),
-        },
-        api::Action::Message { agent, text: words } => Action::Message {
-            agent: AgentId::from(agent),
-            text: text(words),
-        },
-        _ => {
-            let next = "see /v1/openapi.json";
-            return Err(ApiError::bad_request("not an agent desktop command", next));
-        }
-    })
-}
-
-/// True for commands that write about a talk, which may be over.
-pub(crate) fn is_call_annotation(action: &api::Action) -> bool {
-    matches!(
-        action,
-        api::Action::Note { .. }
-            | api::Action::Outcome { .. }
-            | api::Action::Offer { .. }
-            | api::Action::Script { .. }
-            | api::Action::EndTalk { .. }
-    )
 }
 
 /// Carries out a command that writes about a talk.
@@ -142,7 +53,7 @@ pub(crate) async fn annotate_call(
     };
     let call = parse_call_id(call)?;
     reader.permit_call_write(call)?;
-    let agent = own_agent();
+    let agent = reader.agent();
     let note = note_on(reader, call, note)?;
     let has_note = note.is_some();
     let is_outcome = outcome.is_some();
@@ -202,7 +113,7 @@ async fn end_talk(
     let call = parse_call_id(call)?;
     let offer = offer.map(|result| answer_named(&result)).transpose()?;
     reader.permit_call_write(call)?;
-    let agent = own_agent();
+    let agent = reader.agent();
     let case = match case {
         Some(wish) => {
             let wish = whole_wish(reader, call, *wish)?;
@@ -253,7 +164,7 @@ async fn keep(
     (id, tenant): (String, TenantId),
     draft: WrapUpDraft,
 ) -> Result<(), ApiError> {
-    let agent = own_agent().ok_or_else(|| {
+    let agent = reader.agent().ok_or_else(|| {
         let what = "only agents can save drafts";
         ApiError::bad_request(what, "omit `draft`")
     })?;
@@ -309,7 +220,7 @@ async fn answer(
     let call = parse_call_id(call)?;
     let result = answer_named(result)?;
     reader.permit_call_write(call)?;
-    let agent = own_agent();
+    let agent = reader.agent();
     let action = Action::Offer {
         call,
         agent,
@@ -330,7 +241,7 @@ async fn follow(
     reader.permit_call_write(call)?;
     let action = Action::Guide {
         call,
-        agent: own_agent(),
+        agent: reader.agent(),
         answers: reader.unmask_answers(&guide, answers),
         guide,
     };

@@ -9,7 +9,7 @@ use strowger_dialplan::{numbering, phone};
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Command, CrmChange, NewOptOut, Reply, TaskChange, TaskReply};
 use strowger_model::crm::case::{CaseChange, CaseEdit};
-use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, TaskId, TenantId};
+use strowger_model::ids::{AgentId, CallId, CampaignName, ClientName, TenantId};
 use strowger_model::number::E164;
 use strowger_model::outbound::recipient::address_key;
 use strowger_model::outbound::task::{NewTask, OptOut, Task, TaskState, keys};
@@ -17,6 +17,7 @@ use strowger_model::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, parse_number};
 use strowger_service::error::{ApiError, Body};
+use strowger_service::named::parse_id;
 use strowger_service::outbound::{dnc_repair, do_not_call};
 use strowger_service::reader::{Reader, Unscoped, WritableCall};
 use strowger_service::view;
@@ -62,7 +63,7 @@ pub async fn list(
         ));
     }
     let after = non_blank(wanted.after)
-        .map(|id| task_named(&id))
+        .map(|id| parse_id("task", &id))
         .transpose()?;
     let limit = page_limit(wanted.limit);
     let period = parse_range(wanted.from.as_deref(), wanted.to.as_deref(), &reader.zone())?;
@@ -80,11 +81,6 @@ pub async fn list(
     };
     let page = reader.blocking(move |reader| reader.tasks(&list, after, limit, is_meant));
     page.await.map(Json)
-}
-
-fn task_named(id: &str) -> Result<TaskId, ApiError> {
-    id.parse()
-        .map_err(|_| ApiError::not_found(format!("task {id}")))
 }
 
 pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Task>, ApiError> {
@@ -262,13 +258,6 @@ pub async fn opt_in(
         dnc_repair::remove(&*Unscoped::from_reader(&reader)?, found).await?;
     }
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
-}
-
-pub(crate) fn is_task_command(action: &api::Action) -> bool {
-    matches!(
-        action,
-        api::Action::TaskNext { .. } | api::Action::TaskAgain { .. } | api::Action::OptOut { .. }
-    )
 }
 
 /// Carries out such a command. Returns the call that it has begun.

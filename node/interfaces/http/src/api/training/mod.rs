@@ -6,18 +6,18 @@ use strowger_analytics::statistics::StatsGrouping;
 use strowger_api as api;
 use strowger_api::ops::TrainingQuery;
 use strowger_background::reporting::training;
-use strowger_model::command::{Command, Reply};
+use strowger_model::command::Command;
 use strowger_model::ids::AgentId;
 use strowger_model::limits::DAY_MS;
 use strowger_model::time::TimeMs;
 use strowger_model::training::TrainingRow;
-use strowger_service::commit::unexpected_reply;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::ScopedResource;
 use strowger_service::security::principal::set_audit_target;
 
 use super::call::cdrs::parse_time;
+use crate::api::call::dial::originate;
 
 routes! {
     training_call => start,
@@ -49,10 +49,8 @@ pub async fn start(
     }
     set_audit_target(&format!("{agent} {}", new.scenario));
     let command = Command::TrainingCall(site.tenant.clone(), AgentId::from(agent), new.scenario);
-    match reader.commit(&command).await? {
-        Reply::Call { call, .. } => Ok(Json(serde_json::json!({ "call": call.to_string() }))),
-        other => Err(unexpected_reply(&other)),
-    }
+    let call = originate(&reader, &command).await?;
+    Ok(Json(serde_json::json!({ "call": call.to_string() })))
 }
 
 pub async fn list(

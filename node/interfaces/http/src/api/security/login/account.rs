@@ -20,7 +20,6 @@ use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::tenant;
 
 use super::{Peer, cookie, users};
-use crate::api::desktop::session::own_agent;
 
 pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, ApiError> {
     let bearer = Principal::current()?;
@@ -33,8 +32,8 @@ pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Ap
         .unwrap_or_default();
     Ok(Json(api::LoginSession {
         role: bearer.role_name().to_owned(),
+        agent: bearer.agent().map(|agent| agent.to_string()),
         name: bearer.name,
-        agent: own_agent().map(|agent| agent.to_string()),
         user: user.map(|user| users::view(&user, sessions, context.now())),
         country: locale.country,
         timezone: locale.timezone,
@@ -104,7 +103,7 @@ pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Respo
     let bearer = Principal::current()?;
     context.count_change(&bearer)?;
     let tenant = tenant(&context.state.read());
-    if let Some((tenant, agent)) = tenant.zip(own_agent()) {
+    if let Some((tenant, agent)) = tenant.zip(bearer.agent()) {
         set_audit_target(&format!("agent {agent}"));
         let command = Command::Act {
             id: String::new(),
