@@ -597,16 +597,11 @@ fn line(out: &mut String, name: &str, labels: &[(&str, &str)], value: impl Displ
     out.push_str(name);
     for (place, (label, text)) in labels.iter().enumerate() {
         out.push(if place == 0 { '{' } else { ',' });
-        let _ = write!(out, "{label}=\"");
-        for letter in text.chars() {
-            match letter {
-                '\\' => out.push_str("\\\\"),
-                '"' => out.push_str("\\\""),
-                '\n' => out.push_str("\\n"),
-                other => out.push(other),
-            }
-        }
-        out.push('"');
+        let text = text
+            .replace('\\', "\\\\")
+            .replace('"', "\\\"")
+            .replace('\n', "\\n");
+        let _ = write!(out, "{label}=\"{text}\"");
     }
     if !labels.is_empty() {
         out.push('}');

@@ -14,7 +14,9 @@ use strowger_model::outbound::list::ListError;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::nearest;
 use strowger_site::range;
+use tokio::task::JoinError;
 
+use crate::commit::internal_error;
 use crate::limits;
 use crate::security::principal::unauthorized;
 
@@ -31,6 +33,12 @@ impl From<OperatorError> for ApiError {
 impl From<CopyError> for ApiError {
     fn from(error: CopyError) -> Self {
         Self(error.into())
+    }
+}
+
+impl From<JoinError> for ApiError {
+    fn from(error: JoinError) -> Self {
+        Self(internal_error(&error))
     }
 }
 
@@ -65,6 +73,10 @@ impl ApiError {
         Self::new(code::BAD_REQUEST, what, next)
     }
 
+    pub fn invalid_choice(what: String, choices: &[&str]) -> Self {
+        Self::bad_request(what, &format!("use one of {}", choices.join(", ")))
+    }
+
     pub fn from_rejection(refusal: &Rejection) -> Self {
         let mut refused = Self::with_stored_text(refusal);
         refused.0.what = strowger_api::reword(&refused.0.what);
@@ -72,37 +84,19 @@ impl ApiError {
     }
 
     fn with_stored_text(refusal: &Rejection) -> Self {
-        match refusal {
-            Rejection::NotFound(what) => Self::not_found(what),
+        let (code, next) = match refusal {
+            Rejection::NotFound(what) => return Self::not_found(what),
             Rejection::Stale => {
                 let what = "conflict with a concurrent change";
-                Self::new(code::REFUSED, what, "check the current state and try again")
+                return Self::new(code::REFUSED, what, "check the current state and try again");
             }
-            Rejection::Unauthorized => unauthorized("the token has expired or was revoked"),
-            Rejection::NobodyDue(_) => {
-                let next =
-                    "`strowger campaign list` shows the remaining tasks and when they are due";
-                Self::new(code::NOBODY_DUE, refusal.to_string(), next)
-            }
-            Rejection::CallControl(error) => Self::new(
-                code::REFUSED,
-                error.to_string(),
-                "see docs/integrators/call-control.md",
-            ),
-            Rejection::Appointment(AppointmentError::SlotFull | AppointmentError::SlotStarted) => {
-                Self::new(
-                    code::SLOT_UNAVAILABLE,
-                    refusal.to_string(),
-                    "choose another slot",
-                )
-            }
-            Rejection::FieldsMissing(_) => {
-                let next = "fill them in, or give a skip reason (`strowger agent skip-fields`)";
-                Self::new(code::FIELDS_MISSING, refusal.to_string(), next)
-            }
-            Rejection::DialHeld(_) => {
-                let next = "try again shortly; the task stays on the call list";
-                Self::new(code::REFUSED, refusal.to_string(), next)
+            Rejection::Unauthorized => return unauthorized("the token has expired or was revoked"),
+            Rejection::CallControl(error) => {
+                return Self::new(
+                    code::REFUSED,
+                    error.to_string(),
+                    "see docs/integrators/call-control.md",
+                );
             }
             Rejection::List(error) => {
                 let next = match error {
@@ -115,18 +109,30 @@ impl ApiError {
                         "ignore columns with --map COLUMN=-, or use another list"
                     }
                 };
-                Self::new(code::REFUSED, error.to_string(), next)
+                return Self::new(code::REFUSED, error.to_string(), next);
             }
-            Rejection::CallersWait(_) => {
-                let next =
-                    "end wrap-up to take the next inbound call; the task stays on the call list";
-                Self::new(code::CALLERS_WAIT, refusal.to_string(), next)
+            Rejection::NobodyDue(_) => (
+                code::NOBODY_DUE,
+                "`strowger campaign list` shows the remaining tasks and when they are due",
+            ),
+            Rejection::Appointment(AppointmentError::SlotFull | AppointmentError::SlotStarted) => {
+                (code::SLOT_UNAVAILABLE, "choose another slot")
             }
-            other => {
-                let next = "check the current state";
-                Self::new(code::REFUSED, other.to_string(), next)
-            }
-        }
+            Rejection::FieldsMissing(_) => (
+                code::FIELDS_MISSING,
+                "fill them in, or give a skip reason (`strowger agent skip-fields`)",
+            ),
+            Rejection::DialHeld(_) => (
+                code::REFUSED,
+                "try again shortly; the task stays on the call list",
+            ),
+            Rejection::CallersWait(_) => (
+                code::CALLERS_WAIT,
+                "end wrap-up to take the next inbound call; the task stays on the call list",
+            ),
+            _ => (code::REFUSED, "check the current state"),
+        };
+        Self::new(code, refusal.to_string(), next)
     }
 
     pub fn no_quorum() -> Self {

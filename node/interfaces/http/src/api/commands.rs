@@ -478,8 +478,7 @@ fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
 fn monitoring_mode(word: Option<&str>) -> Result<MonitorMode, ApiError> {
     let word = word.unwrap_or(MonitorMode::Hears.as_str());
     MonitorMode::from_name(word).ok_or_else(|| {
-        let words = MonitorMode::ALL.map(MonitorMode::as_str).join(", ");
         let what = format!("invalid monitoring mode \"{word}\"");
-        ApiError::bad_request(what, &format!("use one of {words}"))
+        ApiError::invalid_choice(what, &MonitorMode::ALL.map(MonitorMode::as_str))
     })
 }

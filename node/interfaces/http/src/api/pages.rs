@@ -14,9 +14,10 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, get};
 use strowger_service::NodeContext;
 use strowger_service::error::ApiError;
-use strowger_service::reader::Bypass;
+use strowger_service::reader::{ApiState, Bypass};
 
 pub(super) struct StaticAsset {
     /// Its path below `/page/`.
@@ -161,28 +162,20 @@ impl StaticAsset {
     }
 }
 
-pub async fn agent_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
-    answer(&context, &headers, "agent.html")
-}
-
-pub async fn portal_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
-    answer(&context, &headers, "portal.html")
-}
-
-pub async fn wallboard_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
-    answer(&context, &headers, "wall.html")
-}
-
-pub async fn review_page(Bypass(context): Bypass, headers: HeaderMap) -> Response {
-    answer(&context, &headers, "review.html")
-}
-
 pub async fn serve_asset(
     Bypass(context): Bypass,
     headers: HeaderMap,
     Path(name): Path<String>,
 ) -> Response {
     answer(&context, &headers, &name)
+}
+
+pub(super) fn page(name: &'static str) -> MethodRouter<ApiState> {
+    get(
+        move |Bypass(context): Bypass, headers: HeaderMap| async move {
+            answer(&context, &headers, name)
+        },
+    )
 }
 
 pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Response {

@@ -5,7 +5,6 @@ use axum::extract::Query;
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_api::ops::FullTextQuery;
 use strowger_api::{SearchKind, SearchPage};
-use strowger_model::time::TimeMs;
 use strowger_service::crm::customers::{non_blank, page_limit};
 use strowger_service::error::ApiError;
 use strowger_service::reader::{Reader, SearchCursor, SearchRequest};
@@ -13,7 +12,7 @@ use strowger_service::recording::links::author_key;
 use strowger_service::search::terms::SearchTerm;
 use tokio::sync::Semaphore;
 
-use super::call::cdrs::parse_time;
+use crate::api::call::cdrs::parse_range;
 use crate::limits::SEARCH_WORDS_MAX;
 
 routes! {
@@ -67,10 +66,8 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
             &format!("use 1 to {SEARCH_WORDS_MAX}; punctuation is ignored"),
         ));
     }
-    let zone = reader.zone();
-    let from = parse_time(query.from.as_deref(), &zone)?.unwrap_or_default();
-    let to = parse_time(query.to.as_deref(), &zone)?.unwrap_or(TimeMs(u64::MAX));
-    if to <= from {
+    let period = parse_range(query.from.as_deref(), query.to.as_deref(), &reader.zone())?;
+    if period.is_empty() {
         return Err(ApiError::bad_request(
             "`to` is not after `from`",
             "`to` is exclusive: for one day, specify the next",
@@ -90,7 +87,7 @@ async fn validate(reader: &Reader, query: FullTextQuery) -> Result<SearchRequest
         queue: reader.resolve_filter(StatsGrouping::Queue, query.queue.as_deref())?,
         agent: reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?,
         customer: reader.named_customer(query.customer.as_deref()).await?,
-        period: from..to,
+        period,
         cursor: cursor?,
         limit: page_limit(query.last).max(1),
     })

@@ -16,7 +16,6 @@ use axum::routing::MethodRouter;
 use futures_util::stream;
 use strowger_api::ops::{Class, Content, Flag, Operation, percent_encode};
 use strowger_platform::fault::code;
-use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::reader::ApiState;
 use strowger_supervisor::task;
@@ -53,9 +52,7 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
     let (uri, is_large) = (request.uri().clone(), body.len() > limits::BODY_BYTES_MAX);
     let find = move || inputs.unknown(&uri, &body);
     let unknown = match is_large {
-        true => task::spawn_blocking(find)
-            .await
-            .map_err(|error| internal_error(&error))?,
+        true => task::spawn_blocking(find).await?,
         false => find(),
     };
     let mut response = if is_strict && !unknown.is_empty() {

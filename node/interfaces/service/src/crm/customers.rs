@@ -225,12 +225,11 @@ pub fn resolve_customer(
     let number = numbering::e164(&site.numbering, text);
     let found = number.map(|number| customers_by_number(rows, &site.tenant, number));
     let found = found.unwrap_or_else(|| customers_at(rows, &site.tenant, &text.to_lowercase()));
-    let told: String = text.chars().take(40).collect();
     match found.as_slice() {
         [only] => Ok(only.profile.id.clone()),
-        [] => Err(format!("unknown customer {told}")),
+        [] => Err(format!("unknown customer {text:.40}")),
         _ => Err(format!(
-            "several customers have the number or address {told}: specify a customer id"
+            "several customers have the number or address {text:.40}: specify a customer id"
         )),
     }
 }

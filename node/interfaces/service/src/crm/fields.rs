@@ -11,6 +11,7 @@ use strowger_formats::table::{CellFormat, Locale, cell};
 use strowger_model::crm::field::{self, Decimal};
 use strowger_model::crm::{FieldSpec, FieldType};
 use strowger_model::site::Site;
+use strowger_platform::masking::Mask;
 
 /// Letters of a wrong value that are told.
 const TOLD: usize = 40;
@@ -81,7 +82,6 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
     };
     let kept = kept.filter(|kept| form.parse(kept).is_some());
     kept.ok_or_else(|| {
-        let told: String = text.chars().take(TOLD).collect();
         let wanted = match form {
             FieldType::Phone => {
                 let example = numbering::example(&site.numbering);
@@ -89,8 +89,34 @@ pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<Stri
             }
             form => form.expected_format(),
         };
-        format!("\"{told}\" is not {wanted}")
+        format!("\"{text:.TOLD$}\" is not {wanted}")
     })
+}
+
+/// Restores what `mask` hid in the fields that a client read and now writes back.
+pub fn restore_masked(
+    mask: &Mask,
+    before: &BTreeMap<String, String>,
+    written: &mut BTreeMap<String, String>,
+) {
+    for (name, text) in written {
+        *text = mask.restore_masked(text, before.get(name).map_or("", String::as_str));
+    }
+}
+
+/// Applies a merge patch, in which `None` removes a field.
+pub fn patched(
+    before: &BTreeMap<String, String>,
+    patch: BTreeMap<String, Option<String>>,
+) -> BTreeMap<String, String> {
+    let mut fields = before.clone();
+    fields.retain(|name, _| !patch.contains_key(name));
+    fields.extend(
+        patch
+            .into_iter()
+            .filter_map(|(name, text)| Some((name, text?))),
+    );
+    fields
 }
 
 pub fn locale(site: &Site) -> Locale {

@@ -14,7 +14,6 @@ use strowger_model::limits::NOTE_BYTES;
 use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::commit::internal_error;
 use crate::error::ApiError;
 use crate::limits;
 use crate::reader::Reader;
@@ -125,7 +124,7 @@ pub async fn commit_debounced(
         *turn = Some(Instant::now());
         reader.commit(&command).await.map(drop)
     });
-    writing.await.map_err(|error| internal_error(&error))?
+    writing.await?
 }
 
 /// Gives a command that has the whole of these texts in it. Those that still wait are not written after that.

@@ -15,7 +15,7 @@ use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{DesiredLegState, ExitCause, LegRole, LegRow};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AgentId, LegId, QueueName};
-use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_model::security::tenure::NameKind;
 use strowger_model::site::Site;
@@ -28,7 +28,7 @@ pub use self::snapshot::Snapshot;
 use crate::call::cdr_search::{ended_before, ended_since, scan_from};
 use crate::error::ApiError;
 use crate::limits::PAGE_MAX;
-use crate::security::access_scope::event_id;
+use crate::security::access_scope::{event_id, text_field};
 use crate::security::principal::Principal;
 use crate::view::acd::agent_name;
 
@@ -335,13 +335,7 @@ impl Member {
         event: &EventRow,
         permanent: &BTreeSet<QueueName>,
     ) -> Vec<(QueueName, &'static str, String)> {
-        let text = |key: &str| {
-            let found = event.fields.iter().find_map(|(name, value)| match value {
-                Value::Text(text) if name == key => Some(text.as_str()),
-                _ => None,
-            });
-            found.unwrap_or_default()
-        };
+        let text = |name: &str| text_field(event, name).unwrap_or_default();
         let (before, old_pause) = (self.queues(permanent), self.pause.clone());
         let old_queue_pauses = self.queue_pauses.clone();
         if matches!(event.kind.as_str(), "agent.membership" | "agent.lent") {

@@ -16,7 +16,6 @@ use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 use crate::NodeContext;
-use crate::commit::internal_error;
 use crate::error::ApiError;
 use crate::security::access_scope::AccessScope;
 use crate::security::permissions::Permissions;
@@ -164,7 +163,7 @@ impl NodeContext {
                 warnings,
             })
         });
-        running.await.map_err(|error| internal_error(&error))?
+        running.await?
     }
 }
 

@@ -14,7 +14,7 @@ use strowger_model::command::Command;
 use strowger_model::ids::QueueName;
 use strowger_model::limits::OUTAGE_NOTICE_MS;
 use strowger_model::site::Site;
-use strowger_service::commit::{WORDS_MAX, internal_error};
+use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::reader::Reader;
@@ -151,9 +151,9 @@ async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>
             let clip = spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;
             (text, clip.duration_ms(), clip.to_wav())
         }
-        (None, Some(file)) if new.voice.is_none() => task::spawn_blocking(move || transcode(file))
-            .await
-            .map_err(|error| internal_error(&error))??,
+        (None, Some(file)) if new.voice.is_none() => {
+            task::spawn_blocking(move || transcode(file)).await??
+        }
         _ => {
             return Err(ApiError::bad_request(
                 "the notice is missing or ambiguous",

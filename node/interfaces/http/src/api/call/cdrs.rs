@@ -14,7 +14,7 @@ use axum::extract::{Path, Query};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
-use strowger_analytics::statistics::StatsGrouping;
+use strowger_analytics::statistics::{StatsGrouping, period};
 use strowger_api as api;
 use strowger_api::ops::CdrQuery;
 use strowger_model::call::cdr::CdrRow;
@@ -136,9 +136,8 @@ async fn excerpt(
 ) -> Result<Option<Arc<StatementCalls>>, ApiError> {
     let figure = asked.statement.as_deref().map(|name| {
         StatementFigure::from_name(name).ok_or_else(|| {
-            let all = StatementFigure::ALL.map(StatementFigure::as_str).join(", ");
             let what = format!("unknown statement item \"{name}\"");
-            ApiError::bad_request(what, &format!("use one of {all}"))
+            ApiError::invalid_choice(what, &StatementFigure::ALL.map(StatementFigure::as_str))
         })
     });
     let figure = figure.transpose()?;
@@ -164,9 +163,8 @@ async fn wanted(reader: &Reader, asked: &CdrQuery) -> Result<CdrSelection, ApiEr
     let mask = reader.mask.clone();
     let counted = asked.counted.as_deref().map(|name| {
         DrillDownStat::from_name(name).ok_or_else(|| {
-            let all = DrillDownStat::ALL.map(DrillDownStat::as_str).join(", ");
             let what = format!("cannot list calls for statistic \"{name}\"");
-            ApiError::bad_request(what, &format!("use one of {all}"))
+            ApiError::invalid_choice(what, &DrillDownStat::ALL.map(DrillDownStat::as_str))
         })
     });
     let mut filter = CdrSearchFilter {
@@ -237,7 +235,7 @@ fn add_facets(
     let mut words = Vec::new();
     for word in asked.search.iter().flat_map(|text| text.split_whitespace()) {
         // Part of a phone number, such as 4711-12, can look like a future month.
-        let period = strowger_analytics::statistics::period::parse(word, reader.now(), &zone);
+        let period = period::parse(word, reader.now(), &zone);
         match period.filter(|(from, _)| *from <= reader.now()) {
             Some((from, to)) => {
                 filter.from = filter.from.max(Some(from));
@@ -291,6 +289,15 @@ pub(crate) fn parse_range(
 ) -> Result<std::ops::Range<TimeMs>, ApiError> {
     Ok(parse_time(from, zone)?.unwrap_or_default()
         ..parse_time(to, zone)?.unwrap_or(TimeMs(u64::MAX)))
+}
+
+pub(crate) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
+    period::parse(text, reader.now(), &reader.zone()).ok_or_else(|| {
+        ApiError::bad_request(
+            format!("invalid period \"{text}\""),
+            &format!("use {}", period::FORMS),
+        )
+    })
 }
 
 pub(crate) fn parse_page_cursor(text: Option<&str>) -> Result<Option<u64>, ApiError> {

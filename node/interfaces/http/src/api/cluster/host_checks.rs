@@ -108,13 +108,9 @@ pub async fn require_disk_space(
         && !context.gauges.has_disk_space()
         && !permissions::for_request(request.method().as_str(), path.as_str()).any(is_essential)
     {
-        return ApiError(no_room()).into_response();
+        let what = "the nodes' disks are nearly full, so new data is rejected";
+        let next = "free disk space; `strowger doctor` lists the affected nodes";
+        return ApiError::new(code::DISK_FULL, what, next).into_response();
     }
     next.run(request).await
-}
-
-fn no_room() -> OperatorError {
-    let what = "the nodes' disks are nearly full, so new data is rejected";
-    let next = "free disk space; `strowger doctor` lists the affected nodes";
-    OperatorError::new(code::DISK_FULL, what, next)
 }

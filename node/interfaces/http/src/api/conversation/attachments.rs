@@ -12,7 +12,6 @@ use strowger_model::conversation::{AttachmentRow, ConversationRow, Medium};
 use strowger_model::ids::InteractionId;
 use strowger_model::limits::ATTACHMENT_BYTES;
 use strowger_platform::fault::code;
-use strowger_service::commit::internal_error;
 use strowger_service::conversation::preview::image_type;
 use strowger_service::crm::customers::non_blank;
 use strowger_service::error::ApiError;
@@ -122,11 +121,7 @@ pub async fn preview(
         None if medium == Medium::Fax && bytes.starts_with(b"%PDF-") => {
             let task =
                 task::spawn_blocking(move || (Program::current().preview(&bytes, page), permit));
-            match task
-                .await
-                .map_err(|error| ApiError(internal_error(&error)))?
-                .0
-            {
+            match task.await?.0 {
                 Ok(png) => ("image/png", png),
                 Err(FaxError::Document(_)) => return Err(missing()),
                 Err(error) => {

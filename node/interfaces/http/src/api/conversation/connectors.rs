@@ -122,7 +122,11 @@ async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
         Ok(Json(value)) => Ok(value),
         Err(rejection) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {
             let what = format!("the request exceeds the limit of {REQUEST_BYTES} bytes");
-            Err(OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message").into())
+            Err(ApiError::new(
+                code::MESSAGE_LIMIT,
+                what,
+                "send a smaller message",
+            ))
         }
         Err(rejection) => Err(ApiError::bad_request(
             rejection.body_text(),

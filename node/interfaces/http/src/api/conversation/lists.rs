@@ -6,13 +6,12 @@ use strowger_api as api;
 use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
 use strowger_model::conversation::{CloseReason, ConversationRow, Medium, MessageId};
 use strowger_model::ids::{CaseId, InteractionId};
-use strowger_model::time::TimeMs;
 use strowger_service::crm::customers::page_limit;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::search::{self, Field};
 
-use crate::api::call::cdrs::parse_time;
+use crate::api::call::cdrs::parse_range;
 
 const STATES: [&str; 12] = [
     "open", "closed", "all", "deferred", "waiting", "assigned", "offered", "active", "pending",
@@ -105,9 +104,9 @@ fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
         ("channel", &query.channel, channels.as_slice()),
     ] {
         if let Some(value) = value.as_deref().filter(|value| !valid.contains(value)) {
-            return Err(ApiError::bad_request(
+            return Err(ApiError::invalid_choice(
                 format!("invalid {name} \"{value}\""),
-                &format!("use one of {}", valid.join(", ")),
+                valid,
             ));
         }
     }
@@ -125,8 +124,7 @@ pub async fn list(
     Query(mut filter): Query<ConversationQuery>,
 ) -> Result<Json<Vec<api::Conversation>>, ApiError> {
     let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
-    let from = parse_time(filter.from.as_deref(), &reader.zone())?.unwrap_or(TimeMs(0));
-    let to = parse_time(filter.to.as_deref(), &reader.zone())?.unwrap_or(TimeMs(u64::MAX));
+    let period = parse_range(filter.from.as_deref(), filter.to.as_deref(), &reader.zone())?;
     if filter.address.is_some() && !reader.mask.shows_numbers()
         || (filter.customer.is_some() || filter.related.is_some()) && reader.mask.hides_content()
     {
@@ -157,7 +155,7 @@ pub async fn list(
         let party = related.as_ref().map(|row| party_query(reader, row));
         let closed = with_closed
             .then(|| search::Query::all(party.into_iter().chain([index_query(reader, &filter)])));
-        reader.conversations(before, limit, from..to, closed, |row| {
+        reader.conversations(before, limit, period, closed, |row| {
             matches_filter(&filter, row) && related.as_ref().is_none_or(|to| is_related(row, to))
         })
     });

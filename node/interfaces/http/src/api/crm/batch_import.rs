@@ -230,14 +230,13 @@ impl Rest {
             reason.truncate(end);
             RejectedRow { line, reason }
         };
-        let mut taken: Vec<(u64, Result<Row, RejectedRow>)> = Vec::new();
-        for reject in std::mem::take(&mut portion.rejects) {
-            let line = reject.line;
-            taken.push((line, Err(refused(line, reject.reason))));
-        }
-        for (line, row) in rows {
-            taken.push((line, row.map_err(|reason| refused(line, reason))));
-        }
+        let rejects = std::mem::take(&mut portion.rejects).into_iter();
+        let all = rejects
+            .map(|reject| (reject.line, Err(reject.reason)))
+            .chain(rows);
+        let mut taken: Vec<_> = all
+            .map(|(line, row)| (line, row.map_err(|reason| refused(line, reason))))
+            .collect();
         taken.sort_by_key(|(line, _)| *line);
         let rows: Vec<Result<Row, RejectedRow>> = taken.into_iter().map(|(_, read)| read).collect();
         Self {

@@ -93,8 +93,7 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
         return Ok(CaseOwner::Agent(agent));
     }
     CaseOwner::parse(text).ok_or_else(|| {
-        let told: String = text.chars().take(40).collect();
-        format!("invalid owner \"{told}\": use agent:ID, team:NAME or queue:NAME")
+        format!("invalid owner \"{text:.40}\": use agent:ID, team:NAME or queue:NAME")
     })
 }
 
@@ -195,8 +194,7 @@ pub async fn count(
     let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_client_scope());
     let by = by.ok_or_else(|| {
         let what = format!("cannot group cases by \"{word}\"");
-        let all = CountBy::ALL.map(CountBy::as_str).join(", ");
-        ApiError::bad_request(what, &format!("use one of {all}"))
+        ApiError::invalid_choice(what, &CountBy::ALL.map(CountBy::as_str))
     })?;
     let zone = reader.zone();
     let to = parse_time(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
@@ -263,8 +261,7 @@ impl Desk {
             text.to_owned()
         };
         strowger_analytics::statistics::parse_time(&whole, &self.zone).ok_or_else(|| {
-            let told: String = text.chars().take(40).collect();
-            format!("invalid time \"{told}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
+            format!("invalid time \"{text:.40}\": use a value such as 2026-11-22 09:00, 2026-11-22 or 3 days")
         })
     }
 
@@ -283,13 +280,12 @@ impl Desk {
             let is_known = spec.fields.iter().any(|field| field.name == name);
             if !is_known && old.is_none() {
                 let known: Vec<&str> = spec.fields.iter().map(|one| one.name.as_str()).collect();
-                let name: String = name.chars().take(40).collect();
                 let known = match known.as_slice() {
                     [] => "none".to_owned(),
                     known => known.join(", "),
                 };
                 return Err(format!(
-                    "case type {kind} has no field {name}; available: {known}"
+                    "case type {kind} has no field {name:.40}; available: {known}"
                 ));
             }
             let text = text.unwrap_or_default();
@@ -450,8 +446,7 @@ fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
     if reader.can_refer_to(&customer) {
         return Ok(());
     }
-    let customer: String = customer.chars().take(40).collect();
-    Err(reader.forbid(&format!("has no access to customer {customer}")))
+    Err(reader.forbid(&format!("has no access to customer {customer:.40}")))
 }
 
 /// The change that a wish means. `before` is the case that it changes, if it opens none.

@@ -206,7 +206,7 @@ fn contact(
         campaign: None,
     };
     match cells.0.keys().next() {
-        Some(name) => Err(format!("unknown contact field {}", cut(name))),
+        Some(name) => Err(format!("unknown contact field {name:.TOLD$}")),
         None => Ok(contact),
     }
 }
@@ -262,12 +262,8 @@ impl Cells {
     }
 }
 
-fn cut(text: &str) -> String {
-    text.chars().take(TOLD).collect()
-}
-
 fn wrong(column: &str, text: &str, wanted: &str) -> String {
-    format!("{column}: \"{}\" is not {wanted}", cut(text))
+    format!("{column}: \"{text:.TOLD$}\" is not {wanted}")
 }
 
 /// A day as people write it, with or without a time by the clock of the site; or a time of RFC 3339.

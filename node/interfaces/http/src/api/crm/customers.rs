@@ -24,6 +24,7 @@ use strowger_service::crm::customers::{
     CustomerInput, input_from_line, invalid_body, normalise_profile, page_limit, propose,
     read_blocking, tenant_and_site,
 };
+use strowger_service::crm::fields;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::outbound::do_not_call;
 use strowger_service::reader::{Reader, Unscoped};
@@ -58,10 +59,7 @@ pub async fn card(
 /// shown stays.
 fn restored(mask: &Mask, old: &Profile, mut written: CustomerInput) -> CustomerInput {
     written.name = mask.restore_masked(&written.name, &old.name);
-    for (name, text) in &mut written.fields {
-        let before = old.fields.get(name).map_or("", String::as_str);
-        *text = mask.restore_masked(text, before);
-    }
+    fields::restore_masked(mask, &old.fields, &mut written.fields);
     let numbers = old.numbers.iter().map(ToString::to_string);
     put_back(mask, numbers.collect(), &mut written.numbers);
     // An order number looks like a telephone number.
@@ -172,13 +170,7 @@ pub async fn patch(
         return Err(merge::customer_not_found(&context, &id).await);
     };
     let old = found.profile;
-    let mut fields = old.fields.clone();
-    for (name, text) in body.fields {
-        match text {
-            Some(text) => drop(fields.insert(name, text)),
-            None => drop(fields.remove(&name)),
-        }
-    }
+    let fields = fields::patched(&old.fields, body.fields);
     let numbers = || old.numbers.iter().map(ToString::to_string).collect();
     let written = CustomerInput {
         name: body.name.unwrap_or_else(|| old.name.clone()),

@@ -63,10 +63,7 @@ fn kept(
     before: &BTreeMap<String, String>,
     mut written: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, String> {
-    for (name, text) in &mut written {
-        let before = before.get(name).map_or("", String::as_str);
-        *text = mask.restore_masked(text, before);
-    }
+    fields::restore_masked(mask, before, &mut written);
     let names: Vec<String> = written.keys().cloned().collect();
     let spec = site.kind(&lead::kind());
     let spec = spec.map_or(&[][..], |spec| spec.fields.as_slice());

@@ -150,9 +150,8 @@ fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
         .iter()
         .map(|field| field.name.as_str())
         .collect();
-    let name: String = name.chars().take(40).collect();
     format!(
-        "record type {kind} has no field {name}; available: {}",
+        "record type {kind} has no field {name:.40}; available: {}",
         known.join(", ")
     )
 }
@@ -194,14 +193,6 @@ async fn store(
     write(context, command, content, expected).await
 }
 
-/// Values as they were meant by somebody who does not see all of those before.
-fn restored(mask: &Mask, old: &RecordContent, fields: &mut BTreeMap<String, String>) {
-    for (name, text) in fields {
-        let before = old.fields.get(name).map_or("", String::as_str);
-        *text = mask.restore_masked(text, before);
-    }
-}
-
 pub async fn create(
     Unscoped(context): Unscoped,
     Path(kind): Path<String>,
@@ -234,7 +225,11 @@ pub async fn put(
         fields: wish.fields,
     };
     if let Some(old) = &old {
-        restored(&Principal::current()?.mask, old, &mut written.fields);
+        fields::restore_masked(
+            &Principal::current()?.mask,
+            &old.fields,
+            &mut written.fields,
+        );
     }
     let given = (wish.command, wish.version);
     store(&context, (site, kind), given, written, old).await
@@ -250,14 +245,8 @@ pub async fn patch(
     let found = read(&context, &tenant, &kind, &id).await?;
     let found = found.ok_or_else(|| missing(&kind, &id))?;
     let old = found.content;
-    let mut fields = old.fields.clone();
-    for (name, text) in wish.fields {
-        match text {
-            Some(text) => drop(fields.insert(name, text)),
-            None => drop(fields.remove(&name)),
-        }
-    }
-    restored(&Principal::current()?.mask, &old, &mut fields);
+    let mut fields = fields::patched(&old.fields, wish.fields);
+    fields::restore_masked(&Principal::current()?.mask, &old.fields, &mut fields);
     let customer = || old.customer.as_ref().map(ToString::to_string);
     let client = || old.client.as_ref().map(ToString::to_string);
     let written = Written {
@@ -379,7 +368,7 @@ fn line_content(
     if !mask.shows_numbers()
         && let Some(old) = read_record(rows, &site.tenant, kind, &written.id)
     {
-        restored(mask, &old.content, &mut written.fields);
+        fields::restore_masked(mask, &old.content.fields, &mut written.fields);
     }
     content(rows, site, kind, written, None)
 }

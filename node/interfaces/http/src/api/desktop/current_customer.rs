@@ -85,8 +85,7 @@ async fn fill_in(
     let may_name = |row: Customer| row.created_at >= talk.started_at || row.profile.name.is_empty();
     let may_write = is_key || field == NAME && reader.customer_of(&talk).is_some_and(may_name);
     if !may_write {
-        let field: String = field.chars().take(40).collect();
-        let what = format!("{field} is not a customer key field");
+        let what = format!("{field:.40} is not a customer key field");
         return Err(ApiError::bad_request(what, "see `missing` in /v1/desk"));
     }
     let mut change = api::CustomerPatch {

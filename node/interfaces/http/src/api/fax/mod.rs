@@ -182,11 +182,8 @@ async fn convert(body: Body) -> Result<Document, ApiError> {
     let permit = CONVERSIONS.acquire().await;
     let converted = match to_bytes(body, api::FAX_FILE_BYTES_MAX).await {
         Ok(file) => {
-            let conversion =
-                task::spawn_blocking(move || (Program::current().convert(&file), permit));
-            conversion
-                .await
-                .map_err(|error| ApiError(internal_error(&error)))?
+            task::spawn_blocking(move || (Program::current().convert(&file), permit))
+                .await?
                 .0
         }
         Err(_) => Err(FaxError::Document(format!(

@@ -61,10 +61,7 @@ pub async fn flow(
         return Err(ApiError::bad_request(what, "for example, keys=1,2"));
     }
     let own = Arc::clone(&site);
-    let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at));
-    let hours = hours
-        .await
-        .map_err(|error| strowger_service::commit::internal_error(&error))?;
+    let hours = tokio::task::spawn_blocking(move || HoursAt::new(&own, at)).await?;
     let open: BTreeSet<HoursName> = {
         let state = context.state.read();
         let names = site.hours.keys();
@@ -83,8 +80,5 @@ pub async fn flow(
         let is_open = |name: &HoursName| open.contains(name);
         strowger_site::walk::simulate(&site, script, walker, (&is_open, &look_up))
     });
-    let walked = walking.await;
-    Ok(Json(walked.map_err(|error| {
-        strowger_service::commit::internal_error(&error)
-    })?))
+    Ok(Json(walking.await?))
 }

@@ -19,7 +19,7 @@ use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::set_audit_target;
 use strowger_service::view::operations::jobs as view;
 
-use crate::api::call::cdrs::parse_time;
+use crate::api::call::cdrs::parse_range;
 
 /// Entries of a list, which is built in memory.
 pub(super) const LISTED_MAX: usize = 10_000;
@@ -179,9 +179,9 @@ impl Filter {
                 ));
             }
             if !choices.is_empty() && !choices.contains(&value) {
-                return Err(ApiError::bad_request(
+                return Err(ApiError::invalid_choice(
                     format!("invalid job {name} {value:?}"),
-                    &format!("use one of {}", choices.join(", ")),
+                    choices,
                 ));
             }
             terms.push(match name {
@@ -202,8 +202,7 @@ impl Filter {
                 None if query.id.is_some() => STATES.to_vec(),
                 None => default_states.to_vec(),
             },
-            period: parse_time(query.from.as_deref(), &zone)?.unwrap_or(TimeMs(0))
-                ..parse_time(query.to.as_deref(), &zone)?.unwrap_or(TimeMs(u64::MAX)),
+            period: parse_range(query.from.as_deref(), query.to.as_deref(), &zone)?,
             query,
         })
     }

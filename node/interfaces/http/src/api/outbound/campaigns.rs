@@ -20,14 +20,13 @@ use crate::limits;
 
 pub(crate) fn visible_campaign(site: &Site, name: &str) -> Result<CampaignName, ApiError> {
     let own = scope();
-    let campaigns = site.records.campaigns.keys();
-    let campaigns = campaigns.filter(|one| own.sees_campaign(site, one));
-    let campaigns: Vec<&CampaignName> = campaigns.collect();
-    let found = campaigns.iter().find(|one| one.as_str() == name);
-    found.map(|one| (*one).clone()).ok_or_else(|| {
-        let known = campaigns.iter().map(|one| one.as_str());
-        ApiError::unknown_name("campaign", name, known)
-    })
+    let visible = site
+        .records
+        .campaigns
+        .keys()
+        .filter(|one| own.sees_campaign(site, one));
+    let found = visible.clone().find(|one| one.as_str() == name).cloned();
+    found.ok_or_else(|| ApiError::unknown_name("campaign", name, visible.map(CampaignName::as_str)))
 }
 
 pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, ApiError> {

@@ -56,10 +56,9 @@ pub async fn list(
         .as_deref()
         .filter(|word| !TaskState::WORDS.contains(word))
     {
-        let next = format!("use one of {}", TaskState::WORDS.join(", "));
-        return Err(ApiError::bad_request(
+        return Err(ApiError::invalid_choice(
             format!("invalid task state \"{word}\""),
-            &next,
+            &TaskState::WORDS,
         ));
     }
     let after = non_blank(wanted.after)

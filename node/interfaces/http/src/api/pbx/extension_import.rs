@@ -16,7 +16,6 @@ use strowger_model::command::{Action, Command};
 use strowger_model::ids::Extension;
 use strowger_model::pbx::follow_me::FollowMeChange;
 use strowger_service::NodeContext;
-use strowger_service::commit::internal_error;
 use strowger_service::error::ApiError;
 use strowger_service::idempotency;
 use strowger_service::reader::Unscoped;
@@ -56,7 +55,7 @@ pub async fn import(
         dry_run,
         ..Default::default()
     };
-    let mut made = match reading.await.map_err(|error| internal_error(&error))? {
+    let mut made = match reading.await? {
         Ok(made) => made,
         Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
             (result.dry_run, result.rejected) = (true, invalid.rows);

@@ -32,10 +32,9 @@ pub async fn hours_day(
         ApiError::bad_request(what, "use a date such as 2027-01-01")
     })?;
     let site = context.site().ok();
-    let spec = site.as_ref().and_then(|site| {
-        let found = site.hours.iter().find(|(own, _)| own.as_str() == name);
-        found.map(|(_, spec)| spec)
-    });
+    let spec = site
+        .as_ref()
+        .and_then(|site| site.hours.get(&HoursName::from(name.as_str())));
     let spec = spec.ok_or_else(|| {
         let known = site.iter().flat_map(|site| site.hours.keys());
         ApiError::unknown_name("hours", &name, known.map(HoursName::as_str))

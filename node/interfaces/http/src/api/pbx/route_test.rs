@@ -48,10 +48,8 @@ pub async fn route(
     let at = time_asked(&context, call.at.as_ref(), &zone)?;
     let own = Arc::clone(&site);
     let trial =
-        tokio::task::spawn_blocking(move || RouteDryRun::new(&own, &call.from, &call.to, at));
-    let trial = trial
-        .await
-        .map_err(|error| strowger_service::commit::internal_error(&error))?;
+        tokio::task::spawn_blocking(move || RouteDryRun::new(&own, &call.from, &call.to, at))
+            .await?;
     let mut way = trial.evaluate(&context.state.read(), &site);
     let is_emergency = way.leads_to.starts_with("emergency:");
     if !is_emergency && context.is_partitioned() {

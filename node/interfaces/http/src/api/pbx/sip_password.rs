@@ -7,7 +7,7 @@ use strowger_model::command::Command;
 use strowger_model::ids::Extension;
 use strowger_model::keys::{secret_key, versioned_secret};
 use strowger_model::ports::Table;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_platform::secrets::generate_password;
 use strowger_service::crm::customers::tenant_and_site;
 use strowger_service::error::ApiError;
@@ -26,12 +26,11 @@ pub async fn reset(
         .ok_or_else(|| ApiError::not_found(format!("extension {number:.80}")))?;
     if spec.contact.is_some() {
         let what = format!("extension {number} is a static device, which has no SIP password");
-        return Err(OperatorError::new(
+        return Err(ApiError::new(
             code::REFUSED,
             what,
             "remove its `contact` to let it register",
-        )
-        .into());
+        ));
     }
     context.require_level(3, "resetting a SIP password")?;
     let (vault, password) = (

@@ -31,7 +31,11 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
         .is_none_or(|site| site.quality.scorecards.is_empty())
     {
         let next = "add a [[scorecard]]; see `strowger site explain scorecard`";
-        return Err(OperatorError::new(code::REFUSED, "the site has no scorecard", next).into());
+        return Err(ApiError::new(
+            code::REFUSED,
+            "the site has no scorecard",
+            next,
+        ));
     }
     let request = ReviewRequest {
         contact: contact(&reader, &new.contact)?,
@@ -65,12 +69,11 @@ pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> 
     };
     found.ok_or_else(|| {
         let next = "use the call_…, rec_… or int_… id of a contact that has ended";
-        OperatorError::new(
+        ApiError::new(
             code::NOT_FOUND,
             format!("no finished call or conversation {text:.64}"),
             next,
         )
-        .into()
     })
 }
 

@@ -10,7 +10,7 @@ use strowger_model::ids::{AgentId, ClientName, QueueName, ReviewId};
 use strowger_model::quality::score::ScoreRow;
 use strowger_model::quality::store::ReviewIndex;
 use strowger_model::quality::{ReviewRow, ReviewState};
-use strowger_model::time::TimeMs;
+use strowger_service::crm::customers::page_limit;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::AccessScope;
@@ -18,7 +18,7 @@ use strowger_service::view;
 use strowger_service::view::acd::agent_name;
 
 use super::edits::contact;
-use crate::limits;
+use crate::api::call::cdrs::parse_period;
 
 /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
 fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, ApiError> {
@@ -52,23 +52,10 @@ fn matches_filter(
     .all(|(filter, value)| filter.is_none() || filter.as_deref() == *value)
 }
 
-fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
-    period::parse(text, reader.now(), &reader.zone()).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid period \"{text}\""),
-            &format!("use {}", period::FORMS),
-        )
-    })
-}
-
 fn parse_state(text: &str) -> Result<ReviewState, ApiError> {
-    let names = ReviewState::ALL.map(ReviewState::as_str).join(", ");
-    ReviewState::from_name(text).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid state \"{text}\""),
-            &format!("use one of {names}"),
-        )
-    })
+    let names = ReviewState::ALL.map(ReviewState::as_str);
+    ReviewState::from_name(text)
+        .ok_or_else(|| ApiError::invalid_choice(format!("invalid state \"{text}\""), &names))
 }
 
 pub async fn list_reviews(
@@ -96,10 +83,7 @@ pub async fn list_reviews(
     let after = after.map_err(|why| {
         ApiError::bad_request(why.to_string(), "use the last id of the previous page")
     })?;
-    let limit = listing
-        .limit
-        .unwrap_or(limits::PAGE_DEFAULT)
-        .min(limits::PAGE_MAX);
+    let limit = page_limit(listing.limit);
     let named = selection.agent.as_deref().map(AgentId::from);
     let agent = reader.agent().or(named);
     let site = reader.site().unwrap_or_default();

@@ -18,6 +18,7 @@ use strowger_model::command::{Command, Dial, RecordingChange};
 use strowger_model::ids::{Extension, RecordingId, TenantId};
 use strowger_model::recording::RecordingRow;
 use strowger_service::call::cdr_search::NumberFilter;
+use strowger_service::crm::customers::page_limit;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::reader::Reader;
@@ -29,7 +30,6 @@ use tokio::sync::mpsc;
 
 use super::call::cdrs::{parse_page_cursor, parse_time};
 use super::call::dial::originate_playback;
-use crate::limits;
 
 routes! {
     recording_list => list,
@@ -59,8 +59,7 @@ pub async fn list(
     };
     let end = reader.next_id();
     let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
-    let wanted = asked.last.unwrap_or(limits::PAGE_DEFAULT);
-    let wanted = wanted.min(limits::PAGE_MAX);
+    let wanted = page_limit(asked.last);
     let (zone, mask) = (reader.zone(), reader.mask.clone());
     let (from, to) = (
         parse_time(asked.from.as_deref(), &zone)?,

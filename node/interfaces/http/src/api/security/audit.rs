@@ -5,61 +5,40 @@ use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::AuditQuery;
 use strowger_model::encoding::decode_row;
-use strowger_model::ports::{RowsRead, Table};
+use strowger_model::ports::Table;
 use strowger_model::security::access::AuditRow;
-use strowger_model::time::TimeMs;
-use strowger_service::crm::customers::read_blocking;
+use strowger_service::crm::customers::{page_limit, read_blocking};
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 use strowger_service::reverse_scan::newest_first;
 use strowger_service::security::principal::AUDIT_FAILURE;
 
 use crate::api::call::cdrs::{parse_page_cursor, parse_time};
-use crate::limits;
-
-struct AuditSelection {
-    count: usize,
-    from: Option<TimeMs>,
-    to: Option<TimeMs>,
-    by: Option<String>,
-}
-
-impl AuditSelection {
-    fn fits(&self, row: &AuditRow) -> bool {
-        let is_by = |by: &String| {
-            let id = row.token.map(|token| token.to_string());
-            row.by == *by || id.as_ref() == Some(by)
-        };
-        self.to.is_none_or(|to| row.at < to) && self.by.as_ref().is_none_or(is_by)
-    }
-}
 
 pub async fn list(
     Unscoped(context): Unscoped,
     Query(asked): Query<AuditQuery>,
 ) -> Result<Json<Vec<api::AuditEntry>>, ApiError> {
     let zone = context.zone();
-    let count = asked.last.unwrap_or(limits::PAGE_DEFAULT);
-    let wanted = AuditSelection {
-        count: count.min(limits::PAGE_MAX),
-        from: parse_time(asked.from.as_deref(), &zone)?,
-        to: parse_time(asked.to.as_deref(), &zone)?,
-        by: asked.by,
-    };
+    let from = parse_time(asked.from.as_deref(), &zone)?;
+    let to = parse_time(asked.to.as_deref(), &zone)?;
     let end = context.next_id();
     let before = parse_page_cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
-    let list = read_blocking(&context, move |rows| read(rows, &wanted, before.min(end)));
+    let list = read_blocking(&context, move |rows| {
+        let is_by = |row: &AuditRow, by: &str| {
+            row.by == by || row.token.is_some_and(|token| token.to_string() == by)
+        };
+        newest_first(rows, Table::Audit, before.min(end))
+            .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
+            .take_while(|(_, row)| Some(row.at) >= from)
+            .filter(|(_, row)| {
+                to.is_none_or(|to| row.at < to) && asked.by.as_ref().is_none_or(|by| is_by(row, by))
+            })
+            .take(page_limit(asked.last))
+            .map(|(key, row)| shown(&key, row))
+            .collect()
+    });
     list.await.map(Json)
-}
-
-fn read(rows: &dyn RowsRead, wanted: &AuditSelection, before: u64) -> Vec<api::AuditEntry> {
-    newest_first(rows, Table::Audit, before)
-        .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
-        .take_while(|(_, row)| Some(row.at) >= wanted.from)
-        .filter(|(_, row)| wanted.fits(row))
-        .take(wanted.count)
-        .map(|(key, row)| shown(&key, row))
-        .collect()
 }
 
 fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {

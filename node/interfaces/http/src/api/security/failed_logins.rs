@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use strowger_model::encoding::decode_row;
-use strowger_model::operations::event::{EventRow, Value};
+use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{Row, RowsRead, Table};
 use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::reverse_scan::ReverseScan;
+use strowger_service::security::access_scope::text_field;
 
 use crate::limits;
 
@@ -57,20 +58,13 @@ fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> 
 
 /// The account of a failed login, and what happened.
 fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
-    let text = |name: &str| {
-        let (_, value) = event.fields.iter().find(|(own, _)| own == name)?;
-        match value {
-            Value::Text(text) => Some(text.clone()),
-            Value::Number(_) | Value::Absent => None,
-        }
-    };
     if event.kind != "login.failed" {
         return None;
     }
-    let (account, source) = (text("account")?, text("source")?);
+    let (account, source) = (text_field(event, "account")?, text_field(event, "source")?);
     let seconds = now.since(event.at) / 1_000;
     let words = format!("wrong password {seconds} s ago from {source}");
-    Some((account, words))
+    Some((account.to_owned(), words))
 }
 
 #[cfg(test)]

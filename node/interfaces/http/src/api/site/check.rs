@@ -5,7 +5,6 @@ use strowger_api as api;
 use strowger_model::site::Site;
 use strowger_platform::fault::OperatorError;
 use strowger_service::NodeContext;
-use strowger_service::commit::internal_error;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 use strowger_site as site;
@@ -32,7 +31,7 @@ pub async fn check(
         };
         (read(), voice.incomplete_error())
     });
-    let (read, unfinished) = reading.await.map_err(|error| internal_error(&error))?;
+    let (read, unfinished) = reading.await?;
     let mistakes = match &read {
         Ok(read) => {
             let named = UploadedSiteFile {

@@ -13,7 +13,6 @@ use strowger_model::site::row::SiteRow;
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_service::NodeContext;
-use strowger_service::commit::internal_error;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::named::JsonResult;
 use strowger_service::reader::Bypass;
@@ -377,10 +376,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     context: &NodeContext,
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    match task::spawn_blocking(move || at_low_priority(work))
-        .await
-        .map_err(|error| internal_error(&error))?
-    {
+    match task::spawn_blocking(move || at_low_priority(work)).await? {
         Err(fault) if fault.code == code::FORBIDDEN => {
             let mut refused = context.forbid(&Principal::current()?, &fault.what);
             refused.0.next =

@@ -77,18 +77,6 @@ fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String
     }
 }
 
-/// A file that the site names, base64.
-///
-/// # Errors
-/// The site has no such file, or no node that can be reached has it.
-pub(crate) async fn read_base64(
-    context: &NodeContext,
-    site: &Site,
-    path: &str,
-) -> Result<String, ApiError> {
-    Ok(base64::engine::general_purpose::STANDARD.encode(read_bytes(context, site, path).await?))
-}
-
 /// The same, not encoded.
 pub(crate) async fn read_bytes(
     context: &NodeContext,

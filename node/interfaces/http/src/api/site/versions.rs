@@ -23,7 +23,7 @@ use strowger_model::site::{FlowStep, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::runtime::at_low_priority;
 use strowger_platform::secrets::{Credentials, generate_password};
-use strowger_service::commit::{commit, internal_error, wait_applied};
+use strowger_service::commit::{commit, unexpected_reply, wait_applied};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::idempotency;
 use strowger_service::named::JsonResult;
@@ -57,7 +57,7 @@ pub async fn upload(
     let voice = site_voice(&context);
     let reading =
         task::spawn_blocking(move || at_low_priority(move || read(&upload, &imported, &voice)));
-    let read = reading.await.map_err(|error| internal_error(&error))??;
+    let read = reading.await??;
     submit(
         &context,
         read,
@@ -557,9 +557,7 @@ pub(crate) async fn activate(
             await_version(context, version).await;
             Ok(Json(plan.change(version, false, generated)))
         }
-        other => Err(ApiError(internal_error(&format!(
-            "unexpected reply {other:?}"
-        )))),
+        other => Err(unexpected_reply(&other)),
     }
 }
 
@@ -581,7 +579,8 @@ pub async fn current(
         shown.files.clear();
     }
     if let Some(path) = part.file {
-        shown.content = Some(files::read_base64(&context, &row.site, &path).await?);
+        let bytes = files::read_bytes(&context, &row.site, &path).await?;
+        shown.content = Some(base64::engine::general_purpose::STANDARD.encode(bytes));
     }
     Ok(Json(shown))
 }

@@ -21,6 +21,7 @@ use strowger_supervisor::task;
 
 use super::saved_reports;
 use super::statements::sees_costs;
+use crate::api::call::cdrs;
 
 const PATH: &str = ops::report_page::OPERATION.path;
 
@@ -152,12 +153,7 @@ async fn build(
 
 /// A period in the tenant's time zone; today if `text` is empty.
 pub(super) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), ApiError> {
-    period::parse(given(text).unwrap_or("today"), reader.now(), &reader.zone()).ok_or_else(|| {
-        ApiError::bad_request(
-            format!("invalid period \"{text}\""),
-            &format!("use {}", period::FORMS),
-        )
-    })
+    cdrs::parse_period(reader, given(text).unwrap_or("today"))
 }
 
 /// The visible queue or client that `word` selects.
@@ -314,10 +310,8 @@ pub(crate) async fn respond(
     let status = error
         .map(|error| error.into_response().status())
         .unwrap_or_default();
-    let html = task::spawn_blocking(move || document.html()).await;
-    let html = html
-        .map_err(|error| internal_error(&error))?
-        .map_err(|error| internal_error(&error))?;
+    let html = task::spawn_blocking(move || document.html()).await?;
+    let html = html.map_err(|error| internal_error(&error))?;
     let headers = [
         (header::CONTENT_TYPE, strowger_formats::document::MEDIA_TYPE),
         (

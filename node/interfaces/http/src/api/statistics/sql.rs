@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::Query;
 use strowger_analytics::query::{QueryError, audit_text, columns, limits, tables};
 use strowger_api::{QueryResult, SqlColumn, SqlQuery, SqlSchemaQuery, SqlTable};
-use strowger_service::commit::{audit_request, internal_error};
+use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{
@@ -57,10 +57,7 @@ pub async fn query(
         // An error message can reveal data too, so it also waits for the audit entry.
         audit_request(&context).await.and(result)
     });
-    audited
-        .await
-        .map_err(|error| internal_error(&error))?
-        .map(Json)
+    audited.await?.map(Json)
 }
 
 pub async fn schema(

@@ -581,7 +581,7 @@ pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<It
     tenants.filter_map(move |tenant| state.agents.get(&(tenant.clone(), id.clone())))
 }
 
-fn text_field<'e>(event: &'e EventRow, wanted: &str) -> Option<&'e str> {
+pub fn text_field<'e>(event: &'e EventRow, wanted: &str) -> Option<&'e str> {
     event.fields.iter().find_map(|(name, value)| match value {
         Value::Text(text) if name == wanted => Some(text.as_str()),
         _ => None,

@@ -23,7 +23,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::throttle::{Attempt, Throttle};
 use super::principal::Principal;
-use crate::commit::{commit, internal_error, unexpected_reply, wait_applied};
+use crate::commit::{commit, unexpected_reply, wait_applied};
 use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
@@ -232,12 +232,11 @@ pub async fn start_session(
 ) -> Result<String, ApiError> {
     if user.is_disabled {
         let what = format!("user {} is disabled", user.name());
-        return Err(OperatorError::new(
+        return Err(ApiError::new(
             code::USER_DISABLED,
             what,
             "ask a supervisor or administrator (`strowger user enable`)",
-        )
-        .into());
+        ));
     }
     let secret = generate_token_secret();
     let login = UserChange::Login {
@@ -307,5 +306,5 @@ async fn blocking<T: Send + 'static>(
         let _permit = permit;
         work()
     });
-    task.await.map_err(|error| internal_error(&error))?
+    task.await?
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, TenantId};
 use strowger_model::site::{AccountSpec, Site};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::conversation::chat_limits::Rate;
 use strowger_service::error::ApiError;
@@ -54,12 +54,11 @@ impl FromRequestParts<ApiState> for Client {
             if !spec.chat.allows_origin(&origin) && !is_hosted_page(&context, &site, &parts.headers)
             {
                 let what = format!("origin {origin:.200} may not use chat {}", account.name());
-                return Err(OperatorError::new(
+                return Err(ApiError::new(
                     code::CHAT_NOT_ENABLED,
                     what,
                     "add it to `origins` under [[chat]]",
-                )
-                .into());
+                ));
             }
         }
         let peer = parts.extensions.get::<ConnectInfo<Peer>>();
@@ -112,12 +111,11 @@ impl Client {
 
 fn unknown(name: &str) -> ApiError {
     let next = "name a [[chat]] of the site file in data-chat or ?name=";
-    OperatorError::new(
+    ApiError::new(
         code::CHAT_NOT_ENABLED,
         format!("no chat named \"{name:.100}\""),
         next,
     )
-    .into()
 }
 
 /// The last hop that is not a trusted proxy. Earlier entries of X-Forwarded-For are the client's own claims.

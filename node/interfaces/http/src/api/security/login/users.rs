@@ -263,10 +263,7 @@ pub async fn logout(
     Path(name): Path<String>,
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    let user = reader.managed_user(&name, seen.version)?;
-    idempotency::prepare_response(&json!({"name": user.name()}));
-    reader.change_user(&user, UserChange::Logout).await?;
-    Ok(Json(json!({"name": user.name()})))
+    apply(&reader, &name, seen.version, UserChange::Logout).await
 }
 
 pub async fn disable(
@@ -274,7 +271,7 @@ pub async fn disable(
     Path(name): Path<String>,
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    switch(&reader, &name, seen.version, UserChange::Disable).await
+    apply(&reader, &name, seen.version, UserChange::Disable).await
 }
 
 pub async fn enable(
@@ -282,17 +279,19 @@ pub async fn enable(
     Path(name): Path<String>,
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    switch(&reader, &name, seen.version, UserChange::Enable).await
+    apply(&reader, &name, seen.version, UserChange::Enable).await
 }
 
-async fn switch(
+async fn apply(
     reader: &Reader,
     name: &str,
     version: Option<u64>,
     change: UserChange,
 ) -> Result<Json<Value>, ApiError> {
     let user = reader.managed_user(name, version)?;
-    reader.require_level(3, "disabling or enabling a user")?;
+    if matches!(change, UserChange::Disable | UserChange::Enable) {
+        reader.require_level(3, "disabling or enabling a user")?;
+    }
     idempotency::prepare_response(&json!({"name": user.name()}));
     reader.change_user(&user, change).await?;
     Ok(Json(json!({"name": user.name()})))
@@ -303,10 +302,7 @@ pub async fn remove(
     Path(name): Path<String>,
     Query(seen): Query<UserPrecondition>,
 ) -> Result<Json<Value>, ApiError> {
-    let user = reader.managed_user(&name, seen.version)?;
-    idempotency::prepare_response(&json!({"name": user.name()}));
-    reader.change_user(&user, UserChange::Remove).await?;
-    Ok(Json(json!({"name": user.name()})))
+    apply(&reader, &name, seen.version, UserChange::Remove).await
 }
 
 pub async fn set_pin(
