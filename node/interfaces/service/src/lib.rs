@@ -65,6 +65,7 @@ use strowger_supervisor::task;
 use tokio_util::sync::CancellationToken;
 
 use crate::pbx::provisioning::ProvisioningServer;
+use crate::security::access_scope::AccessScope;
 
 /// The rest of the node, as the interface sees it.
 #[async_trait]
@@ -97,18 +98,15 @@ pub trait NodeFacade: Send + Sync + 'static {
     /// SIP messages received and sent since start.
     fn sip_messages(&self) -> (u64, u64);
     /// The SIP messages of these legs that this node has sent and received itself.
-    fn sip_trace(&self, threads: &[String]) -> Vec<TracedMessage> {
-        let _ = threads;
+    fn sip_trace(&self, _threads: &[String]) -> Vec<TracedMessage> {
         Vec::new()
     }
     /// The memory that all kept SIP messages take, in bytes.
     fn sip_trace_bytes(&self) -> u64 {
         0
     }
-    /// Forgets the SIP messages of calls if `is_written` is true for the text of one of them.
-    fn purge_sip_traces(&self, is_written: &dyn Fn(&str) -> bool) {
-        let _ = is_written;
-    }
+    /// Forgets the SIP messages of calls if the predicate is true for the text of one of them.
+    fn purge_sip_traces(&self, _is_written: &dyn Fn(&str) -> bool) {}
     /// Messages dropped since start, by cause: SIP first, then RTP.
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
 
@@ -128,32 +126,27 @@ pub trait NodeFacade: Send + Sync + 'static {
     async fn wait_networks_reported(&self) {}
 
     /// The first of these addresses at which another machine answers, and its hardware address.
-    async fn find_address_conflict(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
-        let _ = addresses;
+    async fn find_address_conflict(&self, _addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
         None
     }
 
     /// The addresses for which the host in a SIP URI stands now, as this node knows them.
-    fn resolved_addresses(&self, uri: &str) -> Vec<String> {
-        let _ = uri;
+    fn resolved_addresses(&self, _uri: &str) -> Vec<String> {
         Vec::new()
     }
 
     /// A warning for each trunk of this site that no service address reaches from this node.
-    fn unreachable_trunks(&self, site: &Site) -> BTreeMap<TrunkName, String> {
-        let _ = site;
+    fn unreachable_trunks(&self, _site: &Site) -> BTreeMap<TrunkName, String> {
         BTreeMap::new()
     }
 
     /// The service address that a trunk registers, if that depends on this node's routes.
-    fn registered_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
-        let _ = trunk;
+    fn registered_address(&self, _trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         None
     }
 
     /// The forwards that the router in front of this site needs, in words.
-    fn port_forwards(&self, site: &Site) -> Vec<String> {
-        let _ = site;
+    fn port_forwards(&self, _site: &Site) -> Vec<String> {
         Vec::new()
     }
 
@@ -326,13 +319,10 @@ impl NodeContext {
     }
 
     /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
-    pub fn report_desktop_open(&self, scope: &crate::security::access_scope::AccessScope) {
+    pub fn report_desktop_open(&self, scope: &AccessScope) {
         let tenant = tenant(&self.state.read());
-        if let (
-            crate::security::access_scope::AccessScope::Agent(agent, _),
-            Some(tenant),
-            Some(host),
-        ) = (scope, tenant, self.gauges.actors())
+        if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) =
+            (scope, tenant, self.gauges.actors())
         {
             host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
         }

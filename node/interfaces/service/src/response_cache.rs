@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use tokio::time::Instant;
 
 use crate::limits;
@@ -19,15 +20,10 @@ pub struct ResponseCache<K, V> {
 }
 
 /// The most recently used values, each locked while it is being computed.
+#[derive(SmartDefault)]
 pub(crate) struct Slots<K, V>(Mutex<Vec<(K, Slot<V>)>>);
 
 type Slot<V> = Arc<tokio::sync::Mutex<V>>;
-
-impl<K, V> Default for Slots<K, V> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
 
 impl<K: PartialEq, V: Default> Slots<K, V> {
     pub fn get(&self, key: K) -> Slot<V> {

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use smart_default::SmartDefault;
 use strowger_cluster::{Member, Unavailable, beat};
 use strowger_model::ids::NodeId;
 
@@ -14,13 +15,10 @@ use crate::error::ApiError;
 use crate::view::cluster::NodeReachability;
 use crate::{NodeContext, limits};
 
-pub struct LastQuorum(parking_lot::Mutex<Instant>);
-
-impl Default for LastQuorum {
-    fn default() -> Self {
-        Self(parking_lot::Mutex::new(Instant::now()))
-    }
-}
+#[derive(SmartDefault)]
+pub struct LastQuorum(
+    #[default(parking_lot::Mutex::new(Instant::now()))] parking_lot::Mutex<Instant>,
+);
 
 impl NodeContext {
     /// True while this node knows a leader and a majority confirms it.

@@ -146,7 +146,7 @@ pub async fn stream(
     let copy = context.cluster.copy_rows().await;
     let copy =
         copy.map_err(|error| OperatorError::from_error(code::REFUSED, &error, "try another node"))?;
-    let (give, take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
+    let (give, mut take) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
     let context = Arc::clone(context);
     task::spawn(async move {
         let mut sender = Sender {
@@ -164,10 +164,7 @@ pub async fn stream(
         }
         drop(place);
     });
-    let frames = futures_util::stream::unfold(take, |mut take| async move {
-        let frame = take.recv().await?;
-        Some((frame, take))
-    });
+    let frames = futures_util::stream::poll_fn(move |task| take.poll_recv(task));
     Ok(Body::from_stream(frames))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use strowger_model::conversation::{MessageId, MessageStatus, read};
+use strowger_model::conversation::{Message, MessageId, MessageStatus, read};
 use strowger_model::crm::{WriteBack, keys};
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::{AccountId, NodeId};
@@ -87,6 +87,18 @@ pub(crate) fn queue_of(delivery: &Delivery) -> QueueId {
         Delivery::Event { webhook, .. } => QueueId::new(JobKind::Webhook, webhook.as_str()),
         Delivery::Call { crm, .. } => QueueId::new(JobKind::Crm, crm.as_str()),
     }
+}
+
+/// `None` for a message that is not a job, such as one that was received or sent.
+pub(crate) fn message_state(message: &Message) -> Option<JobState> {
+    Some(match message.status {
+        MessageStatus::Queued if message.error.is_none() => JobState::Pending,
+        MessageStatus::Queued => JobState::Retrying,
+        MessageStatus::Sending => JobState::Running,
+        MessageStatus::Failed => JobState::Failed,
+        MessageStatus::Unknown => JobState::Unknown,
+        _ => return None,
+    })
 }
 
 /// A reader of all queues.
@@ -421,14 +433,7 @@ impl<'a> Inventory<'a> {
             let row = read::conversation(self.rows, id.conversation)
                 .filter(|row| row.account == account)?;
             let message = read::message(self.rows, id)?;
-            let state = match message.status {
-                MessageStatus::Queued if message.error.is_none() => JobState::Pending,
-                MessageStatus::Queued => JobState::Retrying,
-                MessageStatus::Sending => JobState::Running,
-                MessageStatus::Failed => JobState::Failed,
-                MessageStatus::Unknown => JobState::Unknown,
-                _ => return None,
-            };
+            let state = message_state(&message)?;
             let job = Job {
                 attempts: message.attempts,
                 ..Job::new(id, row.id)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use smart_default::SmartDefault;
 use strowger_analytics::query::{self, Job, Masking, QueryError, Rows, Viewer, limits, process};
 use strowger_analytics::tables::{Scope, Sensitivity, TableDecl, Type};
 use strowger_api::{QueryResult, ops};
@@ -21,16 +22,12 @@ use crate::security::access_scope::AccessScope;
 use crate::security::permissions::Permissions;
 
 /// Separate pools, so that runaway ad hoc queries cannot block reports.
+#[derive(SmartDefault)]
 pub struct QuerySlots {
+    #[default(Arc::new(Semaphore::new(limits::AT_ONCE)))]
     ad_hoc: Arc<Semaphore>,
+    #[default(Arc::new(Semaphore::new(limits::AT_ONCE)))]
     saved: Arc<Semaphore>,
-}
-
-impl Default for QuerySlots {
-    fn default() -> Self {
-        let [ad_hoc, saved] = [limits::AT_ONCE; 2].map(Semaphore::new).map(Arc::new);
-        Self { ad_hoc, saved }
-    }
 }
 
 /// Where a statement comes from.

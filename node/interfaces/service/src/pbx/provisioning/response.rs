@@ -428,7 +428,7 @@ async fn give_password(
             secret: Some(sealed),
         }) => {
             let password = context.vault.open_phone(tenant, mac, &sealed);
-            tell_given(mac, source);
+            tracing::info!(phone = %mac, %source, "phone password issued");
             password.map(Some).ok_or(LATER)
         }
         Ok(Reply::Refused(Rejection::NotFound(_))) => Err(NO_FILE),
@@ -441,8 +441,4 @@ async fn give_password(
             Err(LATER)
         }
     }
-}
-
-fn tell_given(phone: Mac, source: IpAddr) {
-    tracing::info!(%phone, %source, "phone password issued");
 }

@@ -26,7 +26,7 @@ use strowger_state::State;
 use strowger_state::acd::queue_order::LiveWaitReason;
 
 use super::census::{Census, CountedAgent, committed_state};
-use super::{agent_activity, agent_name, thresholds};
+use super::{agent_activity, agent_name, oldest_entry, thresholds};
 use crate::limits;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::count;
@@ -98,16 +98,13 @@ pub fn board(
         calls: count(state.calls.values().filter(is_visible).count()),
         total: total(state, by, &seen, &queues, &agents),
         agents: agents.seen,
-        queue: None,
-        channels: Vec::new(),
-        callers: Vec::new(),
-        trend: api::BoardTrend::default(),
         notices: agents.notices,
         stuck: stuck.take(limits::BOARD_ROWS).collect(),
         unreached: count(unreached.count()),
         alarms,
         pause_reasons: super::pause_reasons(state, by.scope),
         queues,
+        ..api::Board::default()
     }
 }
 
@@ -310,7 +307,7 @@ fn queue(
         name: key.1.to_string(),
         waiting: state.waiting_count(key),
         ringing: ringing(state, key),
-        waiting_since_at: oldest(state, key).map(Into::into),
+        waiting_since_at: oldest_entry(state, key).map(Into::into),
         free: count(state.free_agents(key)),
         busy: staff.busy,
         paused: staff.paused,
@@ -320,11 +317,9 @@ fn queue(
         sl_formula: spec.map_or("", |spec| spec.sl_formula.as_str()).to_owned(),
         sl_target_ms: spec.map(|spec| spec.sl_ms),
         sl_goal_permille: Some(percent.unwrap_or(core_limits::SL_PERCENT) * 10),
-        missing_agents: None,
-        needed_next_hour: None,
         chats: count(state.conversations_waiting(key, Medium::Chat)),
         chats_since_at: state.chats_waiting_since(key).map(Into::into),
-        breaches: Vec::new(),
+        ..api::BoardQueue::default()
     };
     let limit = spec.map(|spec| spec.thresholds).unwrap_or_default();
     let reached = thresholds::breaches(
@@ -349,13 +344,6 @@ fn ringing(state: &State, key: &TenantQueue) -> u64 {
     };
     let left = count(state.waiting_calls(key).filter(has_nobody).count());
     state.waiting_count(key).saturating_sub(left)
-}
-
-/// When the caller came who waits longest in a queue.
-fn oldest(state: &State, key: &TenantQueue) -> Option<TimeMs> {
-    let entered = state.waiting_calls(key);
-    let entered = entered.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
-    entered.min()
 }
 
 fn is_below_goal(queue: &api::BoardQueue) -> bool {
@@ -451,7 +439,6 @@ fn total(
     let formula = queues.first().map_or("", |one| one.sl_formula.as_str());
     let is_one = queues.iter().all(|one| one.sl_formula == formula);
     api::BoardQueue {
-        name: String::new(),
         waiting: queues.iter().map(|one| one.waiting).sum(),
         ringing: queues.iter().map(|one| one.ringing).sum(),
         waiting_since_at: queues
@@ -470,14 +457,12 @@ fn total(
         },
         sl_target_ms: shared(|one| one.sl_target_ms),
         sl_goal_permille: shared(|one| one.sl_goal_permille),
-        missing_agents: None,
-        needed_next_hour: None,
         chats: queues.iter().map(|one| one.chats).sum(),
         chats_since_at: queues
             .iter()
             .filter_map(|one| one.chats_since_at.clone())
             .min(),
-        breaches: Vec::new(),
+        ..api::BoardQueue::default()
     }
 }
 

@@ -16,9 +16,8 @@ use strowger_api as api;
 use strowger_model::acd::agent::{AgentRow, AgentState};
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::acd::explanation::RoutingExplanation;
-use strowger_model::call::CallRow;
 use strowger_model::conversation::Medium;
-use strowger_model::ids::{AgentId, SkillName};
+use strowger_model::ids::{AgentId, QueueName, SkillName, TenantKey};
 use strowger_model::operations::restore_hold::HeldWork;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
@@ -217,8 +216,7 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
         .flat_map(|(tenant, row)| row.site.queues.iter().map(move |queue| (tenant, queue)))
         .map(|(tenant, (name, spec))| {
             let key = (tenant.clone(), name.clone());
-            let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
-            let oldest = state.waiting_calls(&key).filter_map(entered).min();
+            let oldest = oldest_entry(state, &key);
             api::Queue {
                 name: name.to_string(),
                 strategy: spec.strategy.as_str().to_owned(),
@@ -229,6 +227,14 @@ pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
             }
         })
         .collect()
+}
+
+/// When the longest-waiting caller entered the queue.
+pub(super) fn oldest_entry(state: &State, key: &TenantKey<QueueName>) -> Option<TimeMs> {
+    state
+        .waiting_calls(key)
+        .filter_map(|call| Some(call.visit.as_ref()?.entered_at))
+        .min()
 }
 
 /// Why a call was offered to which agent, one entry for each assignment.

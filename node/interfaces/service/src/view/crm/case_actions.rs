@@ -1,10 +1,12 @@
 //! A case's action log, with the current status of each job or message.
 
 use strowger_api as api;
-use strowger_model::conversation::{MessageId, MessageStatus, read};
+use strowger_model::conversation::{MessageId, read};
 use strowger_model::crm::case::{ActionResult, ActionRun};
 use strowger_model::operations::job::{JobKind, JobState, QueueId};
 use strowger_model::ports::RowsRead;
+
+use crate::operations::job_inventory::message_state;
 
 pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActionRun {
     let (state, detail, job) = match &run.result {
@@ -34,14 +36,9 @@ pub(super) fn action_run(rows: &dyn RowsRead, run: &ActionRun) -> api::CaseActio
 fn undelivered(rows: &dyn RowsRead, made: &str) -> Option<(&'static str, String, Option<String>)> {
     let id = MessageId::parse(made)?;
     let message = read::message(rows, id)?;
-    let state = match message.status {
-        MessageStatus::Queued if message.error.is_none() => JobState::Pending,
-        MessageStatus::Queued => JobState::Retrying,
-        MessageStatus::Sending => JobState::Running,
-        MessageStatus::Failed if message.dismissed => JobState::Discarded,
-        MessageStatus::Failed => JobState::Failed,
-        MessageStatus::Unknown => JobState::Unknown,
-        _ => return None,
+    let state = match message_state(&message)? {
+        JobState::Failed if message.dismissed => JobState::Discarded,
+        state => state,
     };
     let queue = QueueId::new(
         JobKind::Message,

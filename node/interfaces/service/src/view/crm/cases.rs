@@ -21,6 +21,7 @@ use strowger_state::State;
 use super::case_actions::action_run;
 use crate::limits;
 use crate::security::access_scope::CaseScope;
+use crate::view::desktop::current_customer::is_visible_to_client;
 use crate::view::operations::alarms::Finding;
 
 const PRODUCT: &str = "product";
@@ -220,20 +221,9 @@ pub fn open_cases(
     list: CaseList,
     client: Option<&ClientName>,
 ) -> Vec<api::Case> {
-    let search = CaseSearch {
-        lists: vec![list],
-        is_over: Some(false),
-        most: limits::DESK_CASES,
-        look_at: limits::DESK_CASES_READ,
-        ..CaseSearch::default()
-    };
-    let is_known = |case: &Case| {
-        let own = case.content.client.as_ref();
-        own.is_none() || client.is_none() || own == client
-    };
-    let found = find_cases(rows, &site.tenant, &search, is_known);
-    let cases = found.cases.iter();
-    cases.map(|one| listed_case(rows, site, one)).collect()
+    desk_cases(rows, site, vec![list], |case| {
+        is_visible_to_client(case.content.client.as_ref(), client)
+    })
 }
 
 /// The open cases for which an agent works, of which a date has come or comes within a day.
@@ -245,20 +235,33 @@ pub fn cases_of_agent(
     now: TimeMs,
 ) -> Vec<api::Case> {
     let owners = site.owners_of(agent).into_iter();
+    let lists = owners.map(|owner| CaseList::Owner(Some(owner))).collect();
+    let is_soon = |case: &Case| {
+        let soon = now.plus(DAY_MS);
+        case.first_date().is_some_and(|date| date <= soon) && visible.sees(case)
+    };
+    desk_cases(rows, site, lists, is_soon)
+}
+
+fn desk_cases(
+    rows: &dyn RowsRead,
+    site: &Site,
+    lists: Vec<CaseList>,
+    is_shown: impl Fn(&Case) -> bool,
+) -> Vec<api::Case> {
     let search = CaseSearch {
-        lists: owners.map(|owner| CaseList::Owner(Some(owner))).collect(),
+        lists,
         is_over: Some(false),
         most: limits::DESK_CASES,
         look_at: limits::DESK_CASES_READ,
         ..CaseSearch::default()
     };
-    let is_soon = |case: &Case| {
-        let soon = now.plus(DAY_MS);
-        case.first_date().is_some_and(|date| date <= soon) && visible.sees(case)
-    };
-    let found = find_cases(rows, &site.tenant, &search, is_soon);
-    let cases = found.cases.iter();
-    cases.map(|one| listed_case(rows, site, one)).collect()
+    let found = find_cases(rows, &site.tenant, &search, is_shown);
+    found
+        .cases
+        .iter()
+        .map(|one| listed_case(rows, site, one))
+        .collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use strowger_api as api;
+use strowger_model::crm::field::find_spec;
 use strowger_model::crm::segmentation::{ProfileCounts, SegmentationRow, Thresholds};
 use strowger_model::crm::{Customer, FieldSpec, FieldType};
 use strowger_model::ids::ClientName;
@@ -47,31 +48,29 @@ pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
     }
 }
 
-fn field<'s>(site: &'s Site, name: &str) -> Option<&'s FieldSpec> {
-    let mut fields = site.records.customer_fields.iter();
-    fields.find(|field| field.name == name)
-}
-
 /// The title of a field of customers, or else its name.
 fn title(site: &Site, name: &str) -> String {
-    let title = field(site, name).map(|field| &field.title);
+    let title = find_spec(&site.records.customer_fields, name).map(|field| &field.title);
     let title = title.filter(|title| !title.is_empty());
     title.cloned().unwrap_or_else(|| name.to_owned())
 }
 
 fn key_field(site: &Site, name: &str) -> api::MissingField {
+    let spec = find_spec(&site.records.customer_fields, name);
     api::MissingField {
         name: name.to_owned(),
         title: title(site, name),
-        ask: field(site, name)
-            .map(|field| field.ask.clone())
-            .unwrap_or_default(),
-        choices: match field(site, name).map(|field| &field.form) {
-            Some(FieldType::Choice(words)) => words.clone(),
-            Some(FieldType::Yes) => ["yes", "no"].map(str::to_owned).to_vec(),
-            _ => Vec::new(),
-        },
+        ask: spec.map(|spec| spec.ask.clone()).unwrap_or_default(),
+        choices: choices(spec),
         value: None,
+    }
+}
+
+pub(crate) fn choices(spec: Option<&FieldSpec>) -> Vec<String> {
+    match spec.map(|spec| &spec.form) {
+        Some(FieldType::Choice(words)) => words.clone(),
+        Some(FieldType::Yes) => vec!["yes".to_owned(), "no".to_owned()],
+        _ => Vec::new(),
     }
 }
 

@@ -57,6 +57,7 @@ use crate::clients::current_client;
 use crate::desktop::cities::city_of;
 use crate::desktop::colleagues;
 use crate::security::access_scope::{AccessScope, CaseScope, agent_rows};
+use crate::view::acd::oldest_entry;
 
 /// Commands that call somebody from the phone of the agent.
 const CALLS_OUT: [&str; 2] = ["call_dial", "case_call"];
@@ -290,8 +291,7 @@ fn queues(state: &State, site: &Site, agent: &AgentRow, now: TimeMs) -> Vec<api:
     let own = agent.joined_queues(spec);
     let queue = |name: &QueueName| {
         let key = (agent.tenant.clone(), name.clone());
-        let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
-        let oldest = state.waiting_calls(&key).filter_map(entered).min();
+        let oldest = oldest_entry(state, &key);
         api::DeskQueue {
             name: name.to_string(),
             title: name.to_string(),

@@ -71,10 +71,8 @@ pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Opti
         kind: kind.to_owned(),
         name: extension_name(site, number.as_deref()),
         number,
-        queue: None,
         talk_ms,
-        outcome: None,
-        note: None,
+        ..DeskPastCall::default()
     })
 }
 

@@ -1,10 +1,12 @@
 //! Required customer fields that are missing in wrap-up, or were skipped.
 
 use strowger_api as api;
-use strowger_model::crm::field::{FieldType, find_spec};
+use strowger_model::crm::field::find_spec;
 use strowger_model::desktop::notes::WrapUpSummary;
 use strowger_model::desktop::session::LastTalk;
 use strowger_model::site::Site;
+
+use crate::view::crm::segmentation::choices;
 
 pub(super) fn missing(site: &Site, last: Option<&LastTalk>) -> Vec<api::RequiredField> {
     let Some(last) = last else {
@@ -15,11 +17,7 @@ pub(super) fn missing(site: &Site, last: Option<&LastTalk>) -> Vec<api::Required
         api::RequiredField {
             name: name.clone(),
             title: spec.map_or(name, |spec| &spec.title).clone(),
-            choices: match spec.map(|spec| &spec.form) {
-                Some(FieldType::Choice(choices)) => choices.clone(),
-                Some(FieldType::Yes) => vec!["yes".to_owned(), "no".to_owned()],
-                _ => Vec::new(),
-            },
+            choices: choices(spec),
             editable: last.customer.is_some() && spec.is_some_and(|spec| spec.key),
         }
     };

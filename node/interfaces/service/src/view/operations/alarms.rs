@@ -25,6 +25,7 @@ use super::backups;
 use crate::limits;
 use crate::view::acd::agent_names::AgentLabels;
 use crate::view::acd::census::agents_with_specs;
+use crate::view::acd::oldest_entry;
 use crate::view::call::summary::format_duration;
 use crate::view::cluster::hosts;
 use crate::view::crm::{cases, erasures};
@@ -123,16 +124,10 @@ impl Finding {
             node
         };
         Self {
-            code: one.code.clone(),
             cause: one.key.clone(),
             severity: one.severity,
-            what,
-            to_clients: None,
-            acknowledged_by: None,
-            next: one.next.clone(),
             since: Some(one.since),
-            name: about.clone(),
-            about,
+            ..Self::new(&one.code, about, what, &one.next)
         }
     }
 }
@@ -387,10 +382,7 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
     }
     for ((tenant, queue), staff) in waiting {
         let key = (tenant.clone(), queue.clone());
-        let entered = state
-            .waiting_calls(&key)
-            .filter_map(|call| Some(call.visit.as_ref()?.entered_at));
-        let longest = entered.min().map_or(0, |entered| now.since(entered));
+        let longest = oldest_entry(state, &key).map_or(0, |entered| now.since(entered));
         let target = state.site(tenant).and_then(|site| site.queues.get(queue));
         let target = target.map_or(0, |spec| spec.sl_ms);
         let waiting = state.waiting_count(&key);

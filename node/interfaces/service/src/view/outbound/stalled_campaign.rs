@@ -8,7 +8,7 @@ use strowger_state::State;
 
 named_enum! {
     /// The reason why no agent can take a task now.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum StallReason {
         /// No agent is at work who could call.
         NobodyAtWork = "nobody_at_work",
@@ -64,20 +64,9 @@ pub fn stall_reason(
             AgentState::Paused => StallReason::OnPause,
         };
         // The one that passes soonest is told.
-        if rank(found) > rank(why) {
-            why = found;
-        }
+        why = why.max(found);
     }
     Some(why)
-}
-
-fn rank(why: StallReason) -> u8 {
-    match why {
-        StallReason::NobodyAtWork => 0,
-        StallReason::OnPause => 1,
-        StallReason::Busy => 2,
-        StallReason::CallersWait => 3,
-    }
 }
 
 #[cfg(test)]
