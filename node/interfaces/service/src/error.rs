@@ -144,6 +144,11 @@ impl ApiError {
         )
     }
 
+    /// The request needs a feature level that is not active yet.
+    pub fn upgrade_pending(what: &str) -> Self {
+        Self::new(code::REFUSED, what, "finish upgrading all nodes")
+    }
+
     fn status(&self) -> StatusCode {
         match &*self.0.code {
             code::LOGIN_THROTTLED | code::API_QUOTA | code::CHAT_RATE_LIMIT => {

@@ -1,4 +1,4 @@
-//! Selects an object from a list by its name.
+//! Selects an object from a list by its name, and parses ids.
 
 use std::str::FromStr;
 

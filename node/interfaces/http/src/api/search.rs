@@ -12,7 +12,7 @@ use strowger_service::recording::links::author_key;
 use strowger_service::search::terms::SearchTerm;
 use tokio::sync::Semaphore;
 
-use crate::api::call::cdrs::parse_range;
+use super::call::cdrs::parse_range;
 use crate::limits::SEARCH_WORDS_MAX;
 
 routes! {

@@ -6,7 +6,7 @@ use strowger_api as api;
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::command::Command;
 use strowger_model::ids::{AgentId, QueueName};
-use strowger_platform::fault::code;
+use strowger_platform::fault::{OperatorError, code};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::ScopedResource;
@@ -65,11 +65,7 @@ async fn change(
     reader.permit_resources(std::iter::once(("queue", name)))?;
     if !reader.has_level(2) {
         let what = "agent loans require feature level 2, which is not active yet";
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "upgrade all nodes first",
-        ));
+        return Err(OperatorError::new(code::REFUSED, what, "upgrade all nodes first").into());
     }
     let unknown = || ApiError::not_found(format!("queue {name}"));
     let tenant = reader.site().map_err(|_| unknown())?.tenant.clone();

@@ -30,15 +30,8 @@ pub(crate) async fn originate_playback(
     tenant: TenantId,
     wish: Dial,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    let call = originate(
-        reader,
-        &Command::Dial {
-            id: String::new(),
-            tenant,
-            wish,
-        },
-    )
-    .await?;
+    let id = String::new();
+    let call = originate(reader, &Command::Dial { id, tenant, wish }).await?;
     Ok(Json(serde_json::json!({ "call": call.to_string() })))
 }
 

@@ -122,11 +122,7 @@ async fn body<T: DeserializeOwned>(request: Request) -> Result<T, ApiError> {
         Ok(Json(value)) => Ok(value),
         Err(rejection) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {
             let what = format!("the request exceeds the limit of {REQUEST_BYTES} bytes");
-            Err(ApiError::new(
-                code::MESSAGE_LIMIT,
-                what,
-                "send a smaller message",
-            ))
+            Err(OperatorError::new(code::MESSAGE_LIMIT, what, "send a smaller message").into())
         }
         Err(rejection) => Err(ApiError::bad_request(
             rejection.body_text(),

@@ -24,7 +24,7 @@ use crate::limits;
 /// The field of customers with which an unknown caller becomes one.
 const NAME: &str = "name";
 
-/// Carries out such a command. Returns the call that it has begun.
+/// Executes a desktop command for key fields, leads, cases or the FAQ. Returns the call that it originated.
 pub(crate) async fn execute(
     reader: &Reader,
     given: (String, TenantId),

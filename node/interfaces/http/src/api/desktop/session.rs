@@ -27,7 +27,7 @@ pub async fn desk(
     reader.desk(wanted.agent).await.map(Json)
 }
 
-/// Carries out a command that writes about a talk.
+/// Executes a command that annotates a call, which may have ended.
 pub(crate) async fn annotate_call(
     reader: &Reader,
     (id, tenant): (String, TenantId),

@@ -14,7 +14,6 @@ use strowger_model::number::E164;
 use strowger_model::outbound::recipient::address_key;
 use strowger_model::outbound::task::{NewTask, OptOut, Task, TaskState, keys};
 use strowger_model::time::TimeMs;
-use strowger_platform::fault::code;
 use strowger_service::crm::customers::{invalid_body, non_blank, page_limit, parse_number};
 use strowger_service::error::{ApiError, Body};
 use strowger_service::named::parse_id;
@@ -135,10 +134,8 @@ pub async fn convert(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let task: Task = reader.find(&id)?;
     if !reader.has_level(2) {
-        return Err(ApiError::new(
-            code::REFUSED,
+        return Err(ApiError::upgrade_pending(
             "conversions need feature level 2",
-            "finish upgrading all nodes",
         ));
     }
     let change = TaskChange::Convert {
@@ -167,11 +164,7 @@ fn dnc_client(query: &DncList, reader: &Reader) -> Result<Option<ClientName>, Ap
     let client = reader.requested_client(&*reader.site()?, query.client.as_deref())?;
     if client.is_some() && !reader.has_level(2) {
         let what = "client do-not-call lists need feature level 2";
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "finish upgrading all nodes",
-        ));
+        return Err(ApiError::upgrade_pending(what));
     }
     Ok(client)
 }
@@ -259,7 +252,7 @@ pub async fn opt_in(
     Ok(Json(serde_json::json!({ "number": found.to_string() })))
 }
 
-/// Carries out such a command. Returns the call that it has begun.
+/// Executes an agent's campaign command. Returns the call that it originated.
 pub(crate) async fn run_task_command(
     reader: &Reader,
     (id, tenant): (String, TenantId),

@@ -2,8 +2,8 @@
 
 use axum::Json;
 use axum::extract::Query;
+use strowger_analytics::statistics::StatsGrouping;
 use strowger_analytics::statistics::quality::totals_by_group;
-use strowger_analytics::statistics::{StatsGrouping, period};
 use strowger_api as api;
 use strowger_api::ops::{ReviewFilter, ReviewQuery, ScoresQuery};
 use strowger_model::ids::{AgentId, ClientName, QueueName, ReviewId};

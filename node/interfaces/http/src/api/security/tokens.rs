@@ -13,7 +13,6 @@ use strowger_model::security::access::{
     Author, Role, TEAM_LEAD, TokenOptions, TokenRow, TokenSpec,
 };
 use strowger_platform::bootstrap;
-use strowger_platform::fault::code;
 use strowger_platform::secrets::{generate_token_secret, secret_hash};
 use strowger_service::NodeContext;
 use strowger_service::commit::{unexpected_reply, wait_applied};
@@ -41,11 +40,7 @@ pub async fn create(
     reader.authorise_new(&spec)?;
     if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "finish upgrading all nodes",
-        ));
+        return Err(ApiError::upgrade_pending(what));
     }
     if auto_answer && reader.role != Role::Admin {
         return Err(reader.forbid("may not grant auto-answer"));
@@ -59,11 +54,7 @@ pub async fn create(
     }
     if (ami || auto_answer) && !reader.has_level(3) {
         let what = "AMI tokens and the auto-answer grant need feature level 3";
-        return Err(ApiError::new(
-            code::REFUSED,
-            what,
-            "finish upgrading all nodes",
-        ));
+        return Err(ApiError::upgrade_pending(what));
     }
     let options = TokenOptions {
         ami_secret: ami.then(|| reader.seal_ami_secret(&spec, &secret)),

@@ -77,7 +77,10 @@ fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String
     }
 }
 
-/// The same, not encoded.
+/// A file that the site names.
+///
+/// # Errors
+/// The site has no such file, or no node that can be reached has it.
 pub(crate) async fn read_bytes(
     context: &NodeContext,
     site: &Site,

@@ -17,7 +17,7 @@ use strowger_service::security::access_scope::ScopedResource;
 use strowger_service::security::principal::set_audit_target;
 
 use super::call::cdrs::parse_time;
-use crate::api::call::dial::originate;
+use super::call::dial::originate;
 
 routes! {
     training_call => start,

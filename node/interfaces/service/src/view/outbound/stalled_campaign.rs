@@ -7,7 +7,7 @@ use strowger_model::site::{CampaignSpec, Site};
 use strowger_state::State;
 
 named_enum! {
-    /// The reason why no agent can take a task now.
+    /// The reason why no agent can take a task now, ordered from the slowest to the quickest to clear.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum StallReason {
         /// No agent is at work who could call.

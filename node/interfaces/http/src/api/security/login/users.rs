@@ -93,11 +93,7 @@ pub async fn add(
     let new = validate(request, tenant, &secret)?;
     reader.authorise_new(&new.access)?;
     if !reader.has_level(2) {
-        return Err(ApiError::new(
-            code::REFUSED,
-            "users need feature level 2",
-            "finish upgrading all nodes",
-        ));
+        return Err(ApiError::upgrade_pending("users need feature level 2"));
     }
     let warning = reader.check_succession(&new.access)?;
     let name = new.access.name.clone();
