@@ -28,16 +28,14 @@ pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorE
             taken_at: Some(wall()),
             failed: None,
             kept: with_others(kept, before.kept),
-            key_saved: before.key_saved,
+            ..before
         },
         Err(fault) => BackupStatus {
-            taken_at: before.taken_at,
             failed: Some(FailedBackup {
                 at: wall(),
                 why: fault.what.clone(),
             }),
-            kept: before.kept,
-            key_saved: before.key_saved,
+            ..before
         },
     };
     replace(data, note);

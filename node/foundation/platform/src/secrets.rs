@@ -243,8 +243,8 @@ impl Vault {
         (from, to): (&Extension, &Extension),
         sealed: &[u8],
     ) -> Option<Vec<u8>> {
-        let plain = open_with(&self.seal, &secret_key(tenant, from), sealed)?;
-        Some(seal_with(&self.seal, &secret_key(tenant, to), &plain))
+        let plain = self.open_named(tenant, from, sealed)?;
+        Some(self.seal_named(tenant, to, &plain))
     }
 
     /// True if two sealed secrets, each with the name under which it is kept, are the same.
@@ -254,7 +254,7 @@ impl Vault {
         one: (&Extension, &[u8]),
         other: (&Extension, &[u8]),
     ) -> bool {
-        let open = |(name, sealed)| open_with(&self.seal, &secret_key(tenant, name), sealed);
+        let open = |(name, sealed)| self.open_named(tenant, name, sealed);
         open(one).is_some_and(|plain| open(other) == Some(plain))
     }
 
@@ -317,18 +317,15 @@ impl Vault {
 
     /// Seals the password of a trunk's account at its carrier for the log.
     pub fn seal_account(&self, tenant: &TenantId, trunk: &TrunkName, password: &str) -> Vec<u8> {
-        let name = secret_key(tenant, &account_secret(trunk));
-        seal_with(&self.seal, &name, password.as_bytes())
+        self.seal_named(tenant, &account_secret(trunk), password.as_bytes())
     }
 
     pub fn seal_phone(&self, tenant: &TenantId, phone: Mac, password: &str) -> Vec<u8> {
-        let name = secret_key(tenant, &phone_secret(phone));
-        seal_with(&self.seal, &name, password.as_bytes())
+        self.seal_named(tenant, &phone_secret(phone), password.as_bytes())
     }
 
     pub fn open_phone(&self, tenant: &TenantId, phone: Mac, sealed: &[u8]) -> Option<String> {
-        let name = secret_key(tenant, &phone_secret(phone));
-        String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()
+        String::from_utf8(self.open_named(tenant, &phone_secret(phone), sealed)?).ok()
     }
 
     pub fn phone_password(
@@ -359,14 +356,16 @@ impl Vault {
         tenant: &TenantId,
         trunk: &TrunkName,
     ) -> Option<String> {
-        let name = secret_key(tenant, &account_secret(trunk));
-        let sealed = rows.get(Table::Secret, &name)?;
-        String::from_utf8(open_with(&self.seal, &name, &sealed)?).ok()
+        String::from_utf8(self.named_secret(rows, tenant, &account_secret(trunk))?).ok()
     }
 
     /// Seals a value for `Command::SecretSet`.
     pub fn seal_named(&self, tenant: &TenantId, name: &Extension, plain: &[u8]) -> Vec<u8> {
         seal_with(&self.seal, &secret_key(tenant, name), plain)
+    }
+
+    fn open_named(&self, tenant: &TenantId, name: &Extension, sealed: &[u8]) -> Option<Vec<u8>> {
+        open_with(&self.seal, &secret_key(tenant, name), sealed)
     }
 
     /// Reads a value that `Command::SecretSet` has stored.
@@ -387,10 +386,8 @@ impl Vault {
         site: &strowger_model::site::Site,
         name: &LookUpName,
     ) -> Option<String> {
-        let sealed = rows.get(
-            Table::Secret,
-            &secret_key(&site.tenant, &lookup_secret(name)),
-        )?;
+        let key = secret_key(&site.tenant, &lookup_secret(name));
+        let sealed = rows.get(Table::Secret, &key)?;
         self.open_lookup(&site.tenant, (name, &site.host_of(name)?), &sealed)
     }
 
@@ -401,9 +398,8 @@ impl Vault {
         (look_up, from): (&LookUpName, &LookupSource),
         secret: &str,
     ) -> Vec<u8> {
-        let name = secret_key(tenant, &lookup_secret(look_up));
         let plain = format!("{}\n{secret}", from.address());
-        seal_with(&self.seal, &name, plain.as_bytes())
+        self.seal_named(tenant, &lookup_secret(look_up), plain.as_bytes())
     }
 
     /// Opens such a sealed secret. `None` also if it was sealed for another address: a site that returns
@@ -414,8 +410,8 @@ impl Vault {
         (look_up, from): (&LookUpName, &LookupSource),
         sealed: &[u8],
     ) -> Option<String> {
-        let name = secret_key(tenant, &lookup_secret(look_up));
-        let plain = String::from_utf8(open_with(&self.seal, &name, sealed)?).ok()?;
+        let plain =
+            String::from_utf8(self.open_named(tenant, &lookup_secret(look_up), sealed)?).ok()?;
         let secret = plain.strip_prefix(from.address())?.strip_prefix('\n')?;
         Some(secret.to_owned())
     }
@@ -427,8 +423,11 @@ impl Vault {
         (webhook, url): (&WebhookName, &str),
         secret: &str,
     ) -> Vec<u8> {
-        let name = secret_key(tenant, &webhook_secret(webhook));
-        seal_with(&self.seal, &name, format!("{url}\n{secret}").as_bytes())
+        self.seal_named(
+            tenant,
+            &webhook_secret(webhook),
+            format!("{url}\n{secret}").as_bytes(),
+        )
     }
 
     /// The committed secret of a webhook. `None` also if it was meant for another address.
@@ -438,21 +437,19 @@ impl Vault {
         tenant: &TenantId,
         (webhook, url): (&WebhookName, &str),
     ) -> Option<String> {
-        let name = secret_key(tenant, &webhook_secret(webhook));
-        let sealed = rows.get(Table::Secret, &name)?;
-        let plain = String::from_utf8(open_with(&self.seal, &name, &sealed)?).ok()?;
+        let plain = self.named_secret(rows, tenant, &webhook_secret(webhook))?;
+        let plain = String::from_utf8(plain).ok()?;
         let secret = plain.strip_prefix(url)?.strip_prefix('\n')?;
         Some(secret.to_owned())
     }
 
     /// Seals the key with which the marks of a tenant's erased people are made.
     pub fn seal_tombstone_key(&self, tenant: &TenantId, key: &TombstoneKey) -> Vec<u8> {
-        let name = secret_key(tenant, &tombstone_secret());
-        seal_with(&self.seal, &name, &key.0)
+        self.seal_named(tenant, &tombstone_secret(), &key.0)
     }
 
     pub fn open_tombstone_key(&self, tenant: &TenantId, sealed: &[u8]) -> Option<TombstoneKey> {
-        let key = open_with(&self.seal, &secret_key(tenant, &tombstone_secret()), sealed)?;
+        let key = self.open_named(tenant, &tombstone_secret(), sealed)?;
         Some(TombstoneKey(key.try_into().ok()?))
     }
 
@@ -470,9 +467,8 @@ impl Vault {
         realm: &str,
         password: &str,
     ) -> Vec<u8> {
-        let name = secret_key(tenant, extension);
         let plain = encoding::encode(&DigestHashes::of(extension.as_str(), realm, password));
-        seal_with(&self.seal, &name, &plain)
+        self.seal_named(tenant, extension, &plain)
     }
 
     /// Opens sealed credentials. `None` if they were sealed by another cluster, or are damaged.
@@ -482,7 +478,7 @@ impl Vault {
         extension: &Extension,
         sealed: &[u8],
     ) -> Option<Credentials> {
-        let plain = open_with(&self.seal, &secret_key(tenant, extension), sealed)?;
+        let plain = self.open_named(tenant, extension, sealed)?;
         let hashes: DigestHashes = encoding::decode(&plain).ok()?;
         Some(Credentials::from(hashes))
     }

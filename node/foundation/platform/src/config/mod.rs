@@ -283,8 +283,11 @@ fn read(
     folder: &Path,
     source: &TomlSource<'_>,
 ) -> Result<NodeConfig, OperatorError> {
-    let empty = |name: &str| Section::new(source, name, None, 0);
-    let mut node = root.section("node")?.unwrap_or_else(|| empty("[node]"));
+    let mut section = |key: &'static str| {
+        let empty = || Section::new(source, format!("[{key}]"), None, 0);
+        root.section(key).map(|found| found.unwrap_or_else(empty))
+    };
+    let mut node = section("node")?;
     let id = node.number("id", 1..=NODE_NUMBER_MAX)?.map(|id| id.value);
     let id = id.ok_or_else(|| {
         OperatorError::new(
@@ -303,27 +306,19 @@ fn read(
     let moved = read_moved(&mut node)?;
     let name_servers = read_name_servers(&mut node)?;
     let voice = read_voice(&mut node)?;
-    let hook = root.section("address_hook")?;
-    let routing = routing::read(
-        &mut node,
-        hook.unwrap_or_else(|| empty("[address_hook]")),
-        folder,
-    )?;
+    let hook = section("address_hook")?;
+    let routing = routing::read(&mut node, hook, folder)?;
     node.finish()?;
-    let mut listen = root.section("listen")?.unwrap_or_else(|| empty("[listen]"));
-    let mut limits = root.section("limits")?.unwrap_or_else(|| empty("[limits]"));
-    let mut log = root.section("log")?.unwrap_or_else(|| empty("[log]"));
-    let mut mail = root.section("mail")?.unwrap_or_else(|| empty("[mail]"));
-    let mut tls = root.section("tls")?.unwrap_or_else(|| empty("[tls]"));
-    let mut archive = root
-        .section("archive")?
-        .unwrap_or_else(|| empty("[archive]"));
-    let mut backup = root.section("backup")?.unwrap_or_else(|| empty("[backup]"));
-    let mut proxy = root.section("proxy")?.unwrap_or_else(|| empty("[proxy]"));
-    let oidc = root.section("oidc")?.unwrap_or_else(|| empty("[oidc]"));
-    let reporting = root
-        .section("reporting")?
-        .unwrap_or_else(|| empty("[reporting]"));
+    let mut listen = section("listen")?;
+    let mut limits = section("limits")?;
+    let mut log = section("log")?;
+    let mut mail = section("mail")?;
+    let mut tls = section("tls")?;
+    let mut archive = section("archive")?;
+    let mut backup = section("backup")?;
+    let mut proxy = section("proxy")?;
+    let oidc = section("oidc")?;
+    let reporting = section("reporting")?;
     let config = NodeConfig {
         file: file.to_owned(),
         id,
@@ -429,14 +424,13 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorEr
         let next = "use this host's IP address, such as \"192.0.2.1\"";
         return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(address.place));
     }
-    let listen = ListenConfig {
+    Ok(ListenConfig {
         address: own,
         sip_udp: port("sip_udp", 5060)?,
         sip_tcp: port("sip_tcp", 5060)?,
         sip_tls: port("sip_tls", 5061)?,
         ws: port("ws", 5080)?,
         wss: port("wss", 5443)?,
-        ws_open: false,
         api: port("api", 8080)?,
         cluster: port("cluster", 7400)?,
         provisioning: port("provisioning", 8088)?,
@@ -444,20 +438,11 @@ fn read_listen(section: &mut Section<'_, '_>) -> Result<ListenConfig, OperatorEr
         ami_tls: port("ami_tls", 0)?,
         csta: port("csta", 0)?,
         csta_tls: port("csta_tls", 0)?,
-        rtp: 20_000..=29_999,
-        rtp_in_kernel: true,
-    };
-    let listen = ListenConfig {
         ws_open: section.flag("ws_open")?.unwrap_or(false),
         rtp_in_kernel: section.flag("rtp_in_kernel")?.unwrap_or(true),
-        ..listen
-    };
-    let Some(rtp) = section.text("rtp")? else {
-        return Ok(listen);
-    };
-    Ok(ListenConfig {
-        rtp: port_range(&rtp)?,
-        ..listen
+        rtp: section
+            .text("rtp")?
+            .map_or(Ok(20_000..=29_999), |rtp| port_range(&rtp))?,
     })
 }
 

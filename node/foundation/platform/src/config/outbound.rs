@@ -37,6 +37,16 @@ pub(super) fn content(file: &Located<String>, folder: &Path) -> Result<String, O
     Ok(text.trim_start_matches('\u{feff}').trim_end().to_owned())
 }
 
+/// The certificates in a `ca_file`.
+pub(super) fn authorities(
+    file: &Located<String>,
+    folder: &Path,
+) -> Result<Vec<rustls_pki_types::CertificateDer<'static>>, OperatorError> {
+    let roots = parse_ca_certificates(&content(file, folder)?).ok();
+    let roots = roots.filter(|roots| !roots.is_empty());
+    roots.ok_or_else(|| invalid(file, "`ca_file` has no certificate", "specify a PEM file"))
+}
+
 pub(super) fn read_proxy(
     section: &mut Section<'_, '_>,
     folder: &Path,
@@ -154,14 +164,7 @@ impl MailOptions {
                     "use smtps://, or append ?tls=required",
                 ));
             }
-            mail.authorities = parse_ca_certificates(&content(&file, folder)?).unwrap_or_default();
-            if mail.authorities.is_empty() {
-                return Err(invalid(
-                    &file,
-                    "`ca_file` has no certificate",
-                    "specify a PEM file",
-                ));
-            }
+            mail.authorities = authorities(&file, folder)?;
         }
         Ok(mail)
     }

@@ -9,7 +9,6 @@ use url::Url;
 
 use super::outbound::{content, invalid, text};
 use crate::fault::OperatorError;
-use crate::http_client::parse_ca_certificates;
 use crate::toml_reader::{Located, Section};
 
 #[derive(Clone, PartialEq, Eq)]
@@ -65,14 +64,7 @@ pub(super) fn read(
                 "remove it, or sslmode=disable",
             ));
         }
-        config.authorities = parse_ca_certificates(&content(&file, folder)?).unwrap_or_default();
-        if config.authorities.is_empty() {
-            return Err(invalid(
-                &file,
-                "`ca_file` has no certificate",
-                "specify a PEM file",
-            ));
-        }
+        config.authorities = super::outbound::authorities(&file, folder)?;
     }
     Ok(Some(config))
 }

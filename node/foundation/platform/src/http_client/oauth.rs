@@ -46,7 +46,6 @@ pub struct Tokens {
 }
 
 /// The value of an `Authorization` header (RFC 7617).
-/// The `Authorization` header of Basic authentication.
 pub fn basic_auth(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }
