@@ -7,8 +7,10 @@ use strowger_model::site::AccountSpec;
 use strowger_platform::fault::OperatorError;
 
 use super::keys::{AgentKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::read::{
+    Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error,
+};
+use super::{bind, words};
 
 pub(super) type AccountKey = SiteKey<AccountSpec>;
 
@@ -20,29 +22,21 @@ pub(super) const ACCOUNT: &[AccountKey] = &[
     AccountKey::manual("name", "\"support\"", "account name")
         .since(2)
         .required(),
-    AccountKey::text(
+    AccountKey::bound(
         "queue",
         "\"main\"",
         "queue that its conversations enter",
-        |reading, account, text| {
-            account.queue = reading.queue_named(&text.value, &text.place)?;
-            Ok(())
-        },
+        |account| bind::queue(&mut account.queue),
     )
     .since(2)
-    .required()
-    .display_with(|account| account.queue.to_string()),
-    AccountKey::text(
+    .required(),
+    AccountKey::bound(
         "hours",
         "\"office\"",
         "business hours; conversations are deferred until they begin",
-        |reading, account, text| {
-            account.hours = Some(reading.hours_named(&text)?);
-            Ok(())
-        },
+        |account| bind::hours(&mut account.hours),
     )
-    .since(2)
-    .display_with(|account| words::optional(account.hours.as_ref())),
+    .since(2),
     AccountKey::flag(
         "interruptible",
         "true",
@@ -170,13 +164,12 @@ impl SiteReader<'_> {
         if accounts.contains_key(&id) {
             return Err(duplicate(medium.as_str(), &name));
         }
-        if accounts.len() >= ACCOUNTS_MAX {
-            return Err(value_error(
-                "too many channel accounts",
-                format!("use at most {ACCOUNTS_MAX}"),
-                name.place,
-            ));
-        }
+        check_limit(
+            accounts.len(),
+            ACCOUNTS_MAX,
+            "channel accounts",
+            &name.place,
+        )?;
         Ok((id, spec))
     }
 }

@@ -2,7 +2,7 @@
 
 use jiff::tz::TimeZone;
 use strowger_model::crm::formula::Formula;
-use strowger_model::ids::{AgentId, CampaignName, TrunkName};
+use strowger_model::ids::{AgentId, TrunkName};
 use strowger_model::limits::{ATTEMPTS_PER_WEEK_MAX, TASK_TEXT_BYTES};
 use strowger_model::outbound::dial_result::DialResult;
 use strowger_model::site::{CampaignSpec, Retry, Site};
@@ -10,11 +10,12 @@ use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, bounded_line, check_limit, check_reference, insert_unique, invalid_value,
+    read_name, value_error,
 };
-use super::words;
+use super::{bind, tables, words};
 use crate::limits;
 
 type CampaignKey = SiteKey<CampaignSpec>;
@@ -27,36 +28,24 @@ const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day"
 /// The keys about who is called, and who calls.
 pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::manual("name", "\"heat-pump-check\"", "campaign name").since(1).required(),
-    CampaignKey::text(
+    CampaignKey::bound(
         "title",
         "\"Check before winter\"",
         "title shown to agents; defaults to the name",
-        |_, campaign, text| {
-            campaign.title = bounded_line(text, limits::NAME_LETTERS_MAX)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| campaign.title.clone()),
-    CampaignKey::text(
+        |campaign| bind::parsed(&mut campaign.title, |text| bounded_line(text, limits::NAME_LETTERS_MAX)),
+    ).since(1),
+    CampaignKey::bound(
         "client",
         "\"acme\"",
         "client that the calls are made for; defaults to the queue's client",
-        |reading, campaign, text| {
-            campaign.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| words::optional(campaign.client.as_ref())),
-    CampaignKey::text(
+        |campaign| bind::client(&mut campaign.client),
+    ).since(1),
+    CampaignKey::bound(
         "queue",
         "\"main\"",
         "queue whose agents make the calls; its waiting callers take priority",
-        |reading, campaign, text| {
-            campaign.queue = Some(reading.queue_named(&text.value, &text.place)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| words::optional(campaign.queue.as_ref())),
+        |campaign| bind::queue(&mut campaign.queue),
+    ).since(1),
     CampaignKey::enumeration(
         "record",
         "\"on-demand\"",
@@ -77,16 +66,12 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     ).since(1)
     .display_with(|campaign| words::list(&campaign.agents)),
-    CampaignKey::text(
+    CampaignKey::bound(
         "skills",
         "\"lang>=2\"",
         "required skills, as in `[[queue]]`",
-        |reading, campaign, text| {
-            campaign.skills = reading.skill_rule(&text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| campaign.skills.to_string()),
+        |campaign| bind::resolved(&mut campaign.skills, |reading, text| reading.skill_rule(&text)),
+    ).since(1),
     CampaignKey::text(
         "when",
         "'last_purchase < today - 2 years'",
@@ -99,17 +84,13 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     ).since(1)
     .display_with(|campaign| words::optional(campaign.when.as_ref())),
-    CampaignKey::text(
+    CampaignKey::bound(
         "hours",
         "\"office\"",
         "[business hours](../operators/business-hours.md) during which calls are allowed",
-        |reading, campaign, text| {
-            campaign.hours = reading.hours_named(&text)?;
-            Ok(())
-        },
+        |campaign| bind::hours(&mut campaign.hours),
     ).since(1)
-    .required()
-    .display_with(|campaign| campaign.hours.to_string()),
+    .required(),
     CampaignKey::custom(
         "abroad",
         "{\"+1\" = \"office\"}",
@@ -243,41 +224,26 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         },
     ).since(1)
     .display_with(|campaign| words::optional(campaign.trunk.as_ref())),
-    CampaignKey::text(
+    CampaignKey::bound(
         "caller_id",
         "\"+4930123450\"",
         "outbound caller ID, such as `+4930123450`; one of your own numbers, so that customers \
          can call back. Defaults to the agent's normal caller ID, or to the queue's number if that would be \
          a bare extension or the call has no agent",
-        |reading, campaign, text| {
-            campaign.caller_id = Some(reading.external_caller_id(text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| words::optional(campaign.caller_id.as_ref())),
-    CampaignKey::text(
+        |campaign| bind::caller_id(&mut campaign.caller_id),
+    ).since(1),
+    CampaignKey::bound(
         "script",
         "\"order\"",
         "agent script (`[[script]]`) shown during the call; `NAME@VERSION` pins a version",
-        |reading, campaign, text| {
-            let known = reading.read.site.workplace.guides.keys();
-            let known = known.map(String::as_str);
-            check_reference("script", &text.value, &text.place, known)?;
-            campaign.guide = Some(text.value);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| words::optional(campaign.guide.as_ref())),
-    CampaignKey::text(
+        |campaign| bind::agent_script(&mut campaign.guide),
+    ).since(1),
+    CampaignKey::bound(
         "pop",
         "\"https://crm.example/leads/{external_id}\"",
         "screen pop URL as in `[[queue]]`, which may also use any [lead column](../supervisors/lead-columns.md); defaults to the queue's, then the client's",
-        |_, campaign, text| {
-            campaign.pop = Some(super::workplace::page_url(text)?);
-            Ok(())
-        },
-    ).since(3)
-    .display_with(|campaign| words::optional(campaign.pop.as_ref())),
+        |campaign| bind::parsed(&mut campaign.pop, super::workplace::page_url),
+    ).since(3),
     CampaignKey::enumeration(
         "pace",
         "\"preview\"",
@@ -309,26 +275,18 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "wrap-up time, unless set on the agent",
         |campaign| &mut campaign.wrap_ms,
     ).since(1),
-    CampaignKey::text(
+    CampaignKey::bound(
         "consent",
         "\"Agreed to on the order form, box 3\"",
         "consent basis for the calls, stored with each task as proof",
-        |_, campaign, text| {
-            campaign.consent = bounded_line(text, TASK_TEXT_BYTES / 4)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| campaign.consent.clone()),
-    CampaignKey::text(
+        |campaign| bind::parsed(&mut campaign.consent, |text| bounded_line(text, TASK_TEXT_BYTES / 4)),
+    ).since(1),
+    CampaignKey::bound(
         "from",
         "\"2026-09-01\"",
         "start date (YYYY-MM-DD)",
-        |reading, campaign, text| {
-            campaign.from = Some(reading.day(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|campaign| words::optional(campaign.from)),
+        |campaign| bind::resolved(&mut campaign.from, |reading, text| reading.day(&text)),
+    ).since(1),
     CampaignKey::text(
         "until",
         "\"2036-10-31\"",
@@ -340,17 +298,6 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     ).since(1)
     .display_with(|campaign| words::optional(campaign.until)),
 ];
-
-/// A text on one line, of so many letters at most.
-pub(super) fn bounded_line(text: Located<String>, most: usize) -> Result<String, OperatorError> {
-    let fits = (1..=most).contains(&text.value.chars().count());
-    if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
-        return Ok(text.value);
-    }
-    let wanted = format!("1 to {most} printable characters");
-    let next = "use a single line without leading or trailing spaces";
-    Err(invalid_value(&text, &wanted, next))
-}
 
 /// The step that follows a talk, as a site writes it.
 fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
@@ -419,17 +366,7 @@ fn retry_words(retry: Retry) -> String {
 
 impl SiteReader<'_> {
     pub(super) fn campaign(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = CampaignSpec::default();
-        fill(
-            &[
-                CAMPAIGN,
-                super::dialer::DIALER,
-                super::campaign_content::CONTENT,
-            ],
-            self,
-            &mut part,
-            &mut spec,
-        )?;
+        let mut spec = self.read_keys(tables::CAMPAIGN, &mut part)?;
         super::campaign_limits::lower(&mut spec, &mut part)?;
         self.check_campaign_content(&mut spec, &part)?;
         self.complete_dialer(&mut spec, &part)?;
@@ -446,13 +383,14 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, place));
         }
         let campaigns = &mut self.read.site.records.campaigns;
-        if campaigns.len() >= limits::CAMPAIGNS_MAX {
-            let next = format!("use at most {}", limits::CAMPAIGNS_MAX);
-            return Err(value_error("too many campaigns", next, name.place));
-        }
+        check_limit(
+            campaigns.len(),
+            limits::CAMPAIGNS_MAX,
+            "campaigns",
+            &name.place,
+        )?;
         spec.place = u32::try_from(campaigns.len()).unwrap_or(u32::MAX);
-        let known = campaigns.insert(CampaignName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("campaign", &name)))
+        insert_unique(campaigns, "campaign", &name, spec)
     }
 
     /// Refuses an outcome that the site does not have, nor any below it.

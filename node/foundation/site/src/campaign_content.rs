@@ -10,12 +10,13 @@ use strowger_model::site::{CampaignSpec, VariantSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::campaign::bounded_line;
 use super::keys::{SiteKey, fill};
 use super::limit::{format_amount, parse_money};
 use super::naming::{validate_name, value_error};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, read_name};
-use super::words;
+use super::read::{
+    Part, SiteReader, bounded_line, check_reference, duplicate, invalid_value, read_name, too_many,
+};
+use super::{bind, words};
 
 type CampaignKey = SiteKey<CampaignSpec>;
 type VariantKey = SiteKey<VariantSpec>;
@@ -30,84 +31,60 @@ const TEXT_MAX: usize = 10_000;
 const LINE_MAX: usize = 200;
 
 pub(super) const CONTENT: &[CampaignKey] = &[
-    CampaignKey::text(
+    CampaignKey::bound(
         "flow",
         "\"notice\"",
         "IVR flow that callees hear instead of an agent",
-        |reading, spec, text| {
-            spec.content.creative.flow = Some(reading.flow_named(&text)?);
-            Ok(())
-        },
+        |spec| bind::flow(&mut spec.content.creative.flow),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.content.creative.flow.as_ref())),
-    CampaignKey::text(
+    .since(2),
+    CampaignKey::bound(
         "sms",
         "\"main\"",
         "`[[sms]]` account that sends `text`",
-        |reading, spec, text| {
-            spec.content.account = Some(reading.sending_account(Medium::Sms, &text)?);
-            Ok(())
-        },
+        |spec| bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Sms, &text)),
     )
     .since(2)
     .requires("text")
     .display_with(|spec| account_name(spec, Medium::Sms)),
-    CampaignKey::text(
+    CampaignKey::bound(
         "email",
         "\"support\"",
         "`[[email]]` account that sends `subject` and `text`",
-        |reading, spec, text| {
-            spec.content.account = Some(reading.sending_account(Medium::Email, &text)?);
-            Ok(())
-        },
+        |spec| bind::resolved(&mut spec.content.account, |reading, text| reading.sending_account(Medium::Email, &text)),
     )
     .since(2)
     .requires("subject")
     .display_with(|spec| account_name(spec, Medium::Email)),
-    CampaignKey::text(
+    CampaignKey::bound(
         "text",
         "\"Hello {name}\"",
         "message template",
-        |_, spec, text| {
-            spec.content.creative.text = Some(template(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.content.creative.text, template),
     )
     .since(2)
     .display_with(|spec| quoted(spec.content.creative.text.as_deref())),
-    CampaignKey::text(
+    CampaignKey::bound(
         "subject",
         "\"Your order\"",
         "e-mail subject template",
-        |_, spec, text| {
-            spec.content.creative.subject = Some(bounded_line(text, LINE_MAX)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.content.creative.subject, |text| bounded_line(text, LINE_MAX)),
     )
     .since(2)
-    .requires("text")
-    .display_with(|spec| words::optional(spec.content.creative.subject.as_ref())),
-    CampaignKey::text(
+    .requires("text"),
+    CampaignKey::bound(
         "footer",
         "\"Text STOP to end\"",
         "opt-out notice that ends each message",
-        |_, spec, text| {
-            spec.content.footer = bounded_line(text, LINE_MAX)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.content.footer, |text| bounded_line(text, LINE_MAX)),
     )
     .since(2)
-    .requires("text")
-    .display_with(|spec| spec.content.footer.clone()),
-    CampaignKey::text(
+    .requires("text"),
+    CampaignKey::bound(
         "message_cost",
         "\"0.08\"",
         "cost of a message, counted against the client's spending limits",
-        |_, spec, text| {
-            spec.content.message_cost = Some(parse_money(&text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.content.message_cost, |text| parse_money(&text)),
     )
     .since(2)
     .requires("text")
@@ -196,17 +173,13 @@ pub(super) const CONTENT: &[CampaignKey] = &[
                 .map(|(cell, quota)| format!("{cell}: {quota}")),
         )
     }),
-    CampaignKey::text(
+    CampaignKey::bound(
         "quota_flow",
         "\"thanks\"",
         "flow for respondents over quota; without it, the call ends",
-        |reading, spec, text| {
-            spec.content.quota_flow = Some(reading.flow_named(&text)?);
-            Ok(())
-        },
+        |spec| bind::flow(&mut spec.content.quota_flow),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.content.quota_flow.as_ref())),
+    .since(2),
     CampaignKey::flag(
         "amd",
         "true",
@@ -214,17 +187,13 @@ pub(super) const CONTENT: &[CampaignKey] = &[
         |spec| &mut spec.content.amd,
     )
     .since(2),
-    CampaignKey::text(
+    CampaignKey::bound(
         "amd_flow",
         "\"message\"",
         "flow played after a machine's beep; without it, the task is retried",
-        |reading, spec, text| {
-            spec.content.amd_flow = Some(reading.flow_named(&text)?);
-            Ok(())
-        },
+        |spec| bind::flow(&mut spec.content.amd_flow),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.content.amd_flow.as_ref())),
+    .since(2),
     CampaignKey::custom(
         "variants",
         "[{name = \"a\"}, {name = \"b\", offer = \"10% off\"}]",
@@ -269,56 +238,37 @@ pub(super) const VARIANT: &[VariantKey] = &[
         |spec| &mut spec.weight,
     )
     .since(2),
-    VariantKey::text(
-        "script",
-        "\"order\"",
-        "agent script",
-        |reading, spec, text| {
-            spec.script = Some(reading.agent_script_named(text)?);
-            Ok(())
-        },
-    )
-    .since(2)
-    .display_with(|spec| words::optional(spec.script.as_ref())),
-    VariantKey::text(
+    VariantKey::bound("script", "\"order\"", "agent script", |spec| {
+        bind::agent_script(&mut spec.script)
+    })
+    .since(2),
+    VariantKey::bound(
         "offer",
         "\"10% off\"",
         "offer shown to the agent, or `{offer}` in a flow or message",
-        |_, spec, text| {
-            spec.offer = Some(bounded_line(text, LINE_MAX)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.offer, |text| bounded_line(text, LINE_MAX)),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.offer.as_ref())),
-    VariantKey::text("flow", "\"notice\"", "IVR flow", |reading, spec, text| {
-        spec.creative.flow = Some(reading.flow_named(&text)?);
-        Ok(())
+    .since(2),
+    VariantKey::bound("flow", "\"notice\"", "IVR flow", |spec| {
+        bind::flow(&mut spec.creative.flow)
+    })
+    .since(2),
+    VariantKey::bound("text", "\"Hi {name}\"", "message template", |spec| {
+        bind::parsed(&mut spec.creative.text, template)
     })
     .since(2)
-    .display_with(|spec| words::optional(spec.creative.flow.as_ref())),
-    VariantKey::text(
-        "text",
-        "\"Hi {name}\"",
-        "message template",
-        |_, spec, text| {
-            spec.creative.text = Some(template(text)?);
-            Ok(())
-        },
-    )
-    .since(2)
     .display_with(|spec| quoted(spec.creative.text.as_deref())),
-    VariantKey::text(
+    VariantKey::bound(
         "subject",
         "\"Last chance\"",
         "e-mail subject template",
-        |_, spec, text| {
-            spec.creative.subject = Some(bounded_line(text, LINE_MAX)?);
-            Ok(())
+        |spec| {
+            bind::parsed(&mut spec.creative.subject, |text| {
+                bounded_line(text, LINE_MAX)
+            })
         },
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.creative.subject.as_ref())),
+    .since(2),
 ];
 
 pub(super) fn default_variant() -> VariantSpec {
@@ -329,7 +279,7 @@ pub(super) fn default_variant() -> VariantSpec {
 }
 
 impl SiteReader<'_> {
-    fn sending_account(
+    pub(super) fn sending_account(
         &self,
         medium: Medium,
         name: &Located<String>,
@@ -375,11 +325,7 @@ fn at_most<'t>(
     max: usize,
 ) -> Result<(), OperatorError> {
     entries.nth(max).map_or(Ok(()), |surplus| {
-        Err(value_error(
-            "too many entries",
-            format!("use at most {max}"),
-            &surplus.place,
-        ))
+        Err(too_many("entries", max, &surplus.place))
     })
 }
 

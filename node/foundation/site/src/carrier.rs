@@ -10,7 +10,7 @@ use strowger_sip::transport::Protocol;
 
 use super::keys::{TrunkKey, one_of};
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 pub(super) const ACCOUNT: &[TrunkKey] = &[
@@ -33,18 +33,13 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
     ).since(1)
     .requires("user")
     .display_with(|trunk| words::optional(trunk.registrar())),
-    TrunkKey::text(
+    TrunkKey::bound(
         "outbound_proxy",
         "\"sip:192.0.2.49:5060\"",
         "proxy or SBC that receives all requests of the trunk, and whose name TLS verifies; \
          `registrar` and `destinations` then only name the SIP domain",
-        |_, trunk, text| {
-            check_host(&text)?;
-            trunk.outbound_proxy = Some(text.value);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|trunk| words::optional(trunk.outbound_proxy.as_ref())),
+        |trunk| bind::checked(&mut trunk.outbound_proxy, check_host),
+    ).since(2),
     TrunkKey::text(
         "user",
         "\"co1\"",
@@ -128,7 +123,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
             Ok(())
         },
     ).since(1)
-    .display_with(|trunk| words::optional(Some(&trunk.dial_prefix).filter(|own| !own.is_empty()))),
+    .display_with(|trunk| words::non_empty(&trunk.dial_prefix)),
     TrunkKey::enumeration(
         "from",
         "\"account\"",

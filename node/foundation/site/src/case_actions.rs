@@ -12,9 +12,11 @@ use strowger_model::ids::{AccountId, KindName};
 use strowger_model::limits::CASE_ACTIONS;
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{SiteKey, fill, non_default_values, one_of};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::keys::{SiteKey, non_default_values, one_of};
+use super::read::{
+    Part, SiteReader, check_limit, duplicate, invalid_value, read_name, value_error,
+};
+use super::{bind, words};
 
 type ActionKey = SiteKey<CaseAction>;
 
@@ -55,17 +57,13 @@ pub(super) const ACTION: &[ActionKey] = &[
     )
     .since(3)
     .display_with(|action| words::optional(action.on.map(CaseTrigger::as_str))),
-    ActionKey::text(
+    ActionKey::bound(
         "after",
         "\"check-stock\"",
         "instead of `on`: the action whose success starts this one",
-        |_, action, text| {
-            action.after = Some(text.value);
-            Ok(())
-        },
+        |action| bind::verbatim(&mut action.after),
     )
-    .since(3)
-    .display_with(|action| words::optional(action.after.as_ref())),
+    .since(3),
     ActionKey::custom(
         "when",
         "{step = \"Answer\"}",
@@ -250,20 +248,13 @@ impl SiteReader<'_> {
         let kind = KindName::from(case.peek("name").unwrap_or_default());
         let mut actions: Vec<CaseAction> = Vec::new();
         for mut part in case.sections("actions")? {
-            let mut action = CaseAction::default();
-            fill(&[ACTION], self, &mut part, &mut action)?;
+            let mut action = self.read_keys(&[ACTION], &mut part)?;
             check_keys(&part)?;
             let name = read_name(&mut part, "name")?;
             if actions.iter().any(|known| known.name == name.value) {
                 return Err(duplicate("action", &name));
             }
-            if actions.len() >= CASE_ACTIONS {
-                return Err(value_error(
-                    "too many actions",
-                    format!("use at most {CASE_ACTIONS}"),
-                    name.place,
-                ));
-            }
+            check_limit(actions.len(), CASE_ACTIONS, "actions", &name.place)?;
             action.name.clone_from(&name.value);
             self.named.case_actions.push((kind.clone(), name));
             actions.push(action);

@@ -10,8 +10,11 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{SiteKey, fill};
 use super::kinds::{check_field_count, format_field, identifier, title};
-use super::read::{Part, SiteReader, check_reference, duplicate, invalid_value, value_error};
-use super::words;
+use super::read::{
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
+    value_error,
+};
+use super::{bind, words};
 use crate::limits;
 
 type CaseKey = SiteKey<CaseSpec>;
@@ -29,47 +32,31 @@ pub(super) const CASE: &[CaseKey] = &[
          you set and adds your fields",
     ).since(1)
     .required(),
-    CaseKey::text(
+    CaseKey::bound(
         "title",
         "\"Complaint\"",
         "display title; defaults to the name",
-        |_, kind, text| {
-            kind.title = title(text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|kind| kind.title.clone()),
-    CaseKey::text(
+        |kind| bind::parsed(&mut kind.title, title),
+    ).since(1),
+    CaseKey::bound(
         "due",
         "\"2 days\"",
         "resolution deadline in minutes, hours or days. Without it, each case's due date is set manually",
-        |_, kind, text| {
-            kind.due = Some(term(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|kind| words::optional(kind.due)),
-    CaseKey::text(
+        |kind| bind::parsed(&mut kind.due, |text| term(&text)),
+    ).since(1),
+    CaseKey::bound(
         "remind",
         "\"4 hours\"",
         "how long before the deadline to remind the owner, in the same format",
-        |_, kind, text| {
-            kind.remind = Some(term(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|kind| words::optional(kind.remind)),
-    CaseKey::text(
+        |kind| bind::parsed(&mut kind.remind, |text| term(&text)),
+    ).since(1),
+    CaseKey::bound(
         "hours",
         "\"office\"",
         "business hours for deadlines: only open time counts, and a day ends at closing time. \
          Defaults to calendar time",
-        |reading, kind, text| {
-            kind.hours = Some(reading.hours_named(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|kind| words::optional(kind.hours.as_ref())),
+        |kind| bind::hours(&mut kind.hours),
+    ).since(1),
     CaseKey::custom(
         "steps",
         "[{title = \"Look into it\", due = \"1 day\"}, {title = \"Answer\"}]",
@@ -137,21 +124,14 @@ pub(super) const CASE: &[CaseKey] = &[
 
 /// The keys of a step.
 const STEP: &[StepKey] = &[
-    StepKey::text("title", "\"Answer\"", "display title", |_, step, text| {
-        step.title = title(text)?;
-        Ok(())
+    StepKey::bound("title", "\"Answer\"", "display title", |step| {
+        bind::parsed(&mut step.title, title)
     })
     .since(1)
     .required(),
-    StepKey::text(
-        "due",
-        "\"1 day\"",
-        "deadline for the step",
-        |_, step, text| {
-            step.due = Some(term(&text)?);
-            Ok(())
-        },
-    )
+    StepKey::bound("due", "\"1 day\"", "deadline for the step", |step| {
+        bind::parsed(&mut step.due, |text| term(&text))
+    })
     .since(1),
 ];
 
@@ -192,12 +172,8 @@ impl SiteReader<'_> {
         let kind = KindName::from(name.value.as_str());
         self.fields_agree(&kind, &spec, &name)?;
         let cases = &mut self.read.site.records.cases;
-        if cases.len() >= limits::KINDS_MAX {
-            let next = format!("use at most {}", limits::KINDS_MAX);
-            return Err(value_error("too many case types", next, name.place));
-        }
-        let known = cases.insert(kind, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("case type", &name)))
+        check_limit(cases.len(), limits::KINDS_MAX, "case types", &name.place)?;
+        insert_unique(cases, "case type", &name, spec)
     }
 
     /// Refuses a field that has another form in another kind: formulas have the cases of all kinds together.
@@ -225,17 +201,13 @@ impl SiteReader<'_> {
     fn steps_of_case(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<CaseStep>, OperatorError> {
         let mut steps: Vec<CaseStep> = Vec::new();
         for mut part in part.sections("steps")? {
-            let mut step = CaseStep::default();
-            fill(&[STEP], self, &mut part, &mut step)?;
+            let step = self.read_keys(&[STEP], &mut part)?;
             let place = part.location();
             if steps.iter().any(|known| known.title == step.title) {
                 let value = step.title;
                 return Err(duplicate("step", &Located { value, place }));
             }
-            if steps.len() >= core_limits::CASE_STEPS {
-                let next = format!("use at most {}", core_limits::CASE_STEPS);
-                return Err(value_error("too many steps", next, place));
-            }
+            check_limit(steps.len(), core_limits::CASE_STEPS, "steps", &place)?;
             steps.push(step);
         }
         Ok(steps)

@@ -7,17 +7,17 @@ use strowger_model::acd::skill::{LEVEL_MAX, SkillRule};
 use strowger_model::crm::case::CaseOwner;
 use strowger_model::ids::{AgentId, QueueName, SkillName, TeamName};
 use strowger_model::limits as core_limits;
-use strowger_model::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep};
+use strowger_model::site::{AgentSpec, RelaxStep};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::device::expand_contact;
-use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check, fill};
+use super::keys::{AgentKey, NameKey, PauseKey, QueueKey, StepKey, check};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, expand_names, read_label, read_name,
-    validate_name, value_error,
+    Part, SiteReader, check_reference, duplicate, expand_names, insert_unique, read_label,
+    read_name, validate_name, value_error,
 };
-use super::{client, recording, tables, treatment, words, workplace};
+use super::{bind, client, recording, tables, treatment, words, workplace};
 use crate::limits;
 
 /// Names that are defined, and names that are used and still to be checked.
@@ -221,16 +221,12 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "wait time after which no later caller can overtake",
         |queue| &mut queue.age_max_ms,
     ).since(1),
-    QueueKey::text(
+    QueueKey::bound(
         "skills",
         "\"lang>=2\"",
         "required skills, such as `lang>=2 & (tv | radio)`",
-        |reading, queue, text| {
-            queue.skills = reading.skill_rule(&text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|queue| queue.skills.to_string()),
+        |queue| bind::resolved(&mut queue.skills, |reading, text| reading.skill_rule(&text)),
+    ).since(1),
     QueueKey::custom(
         "relax",
         "[{after_s = 20, skills = \"\"}]",
@@ -257,16 +253,12 @@ pub(super) const QUEUE: &[QueueKey] = &[
         |queue| &mut queue.route_wait_ms,
     ).since(3),
     recording::QUEUE,
-    QueueKey::text(
+    QueueKey::bound(
         "survey",
         "\"order\"",
         "IVR flow run as a [post-call survey](../operators/ivr.md#post-call-surveys) after the agent hangs up",
-        |reading, queue, text| {
-            queue.survey = Some(reading.flow_named(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|queue| words::optional(queue.survey.as_ref())),
+        |queue| bind::flow(&mut queue.survey),
+    ).since(1),
     workplace::RULE,
     QueueKey::texts(
         "required_fields",
@@ -294,14 +286,11 @@ pub(super) const STEP: &[StepKey] = &[
     )
     .since(1)
     .required(),
-    StepKey::text(
+    StepKey::bound(
         "skills",
         "\"lang\"",
         "replaces the required `skills`; an empty string requires none",
-        |reading, step, text| {
-            step.skills = Some(reading.skill_rule(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.skills, |reading, text| reading.skill_rule(&text)),
     )
     .since(1),
     StepKey::texts(
@@ -356,28 +345,24 @@ pub(super) const AGENT: &[AgentKey] = &[
     )
     .since(2)
     .display_with(|agent| words::optional(agent.name.as_ref())),
-    AgentKey::text(
+    AgentKey::bound(
         "extension",
         "\"1001\"",
         "default extension, used unless the agent signs in at another",
-        |reading, agent, text| {
-            agent.extension = Some(reading.extension_named(&text.value, &text.place)?);
-            Ok(())
+        |agent| {
+            bind::resolved(&mut agent.extension, |reading, text| {
+                reading.extension_named(&text.value, &text.place)
+            })
         },
     )
-    .since(1)
-    .display_with(|agent| words::optional(agent.extension.as_ref())),
-    AgentKey::text(
+    .since(1),
+    AgentKey::bound(
         "contact",
         "\"sip:{id}@192.0.2.61:5060\"",
         "SIP URI of a static device; `{id}` expands to the agent ID",
-        |_, agent, text| {
-            agent.contact = Some(text.value);
-            Ok(())
-        },
+        |agent| bind::verbatim(&mut agent.contact),
     )
-    .since(1)
-    .display_with(|agent| words::optional(agent.contact.as_ref())),
+    .since(1),
     AgentKey::texts(
         "devices",
         "[\"sip:{id}@192.0.2.62:5060\"]",
@@ -396,19 +381,13 @@ pub(super) const AGENT: &[AgentKey] = &[
     .display_with(|agent| words::list(&agent.devices)),
     super::ringing::AGENT_OUTSIDE,
     super::ringing::AGENT_CONFIRM,
-    AgentKey::texts(
+    AgentKey::bound(
         "queues",
         "[\"main\"]",
         "queues that the agent is a member of",
-        |reading, agent, texts| {
-            let queues = texts.iter();
-            let queues = queues.map(|text| reading.queue_named(&text.value, &text.place));
-            agent.queues = queues.collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |agent| bind::queues(&mut agent.queues),
     )
-    .since(1)
-    .display_with(|agent| words::list(&agent.queues)),
+    .since(1),
     AgentKey::custom(
         "skills",
         "{lang = 3}",
@@ -423,17 +402,10 @@ pub(super) const AGENT: &[AgentKey] = &[
         let skills = agent.skills.iter();
         words::list(skills.map(|(skill, level)| format!("{skill}={level}")))
     }),
-    AgentKey::text(
-        "team",
-        "\"night\"",
-        "the agent's team",
-        |reading, agent, text| {
-            agent.team = Some(reading.team_of(&text)?);
-            Ok(())
-        },
-    )
-    .since(1)
-    .display_with(|agent| words::optional(agent.team.as_ref())),
+    AgentKey::bound("team", "\"night\"", "the agent's team", |agent| {
+        bind::resolved(&mut agent.team, |reading, text| reading.team_of(&text))
+    })
+    .since(1),
     AgentKey::seconds(
         "wrap_s",
         "20",
@@ -510,8 +482,7 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn pause(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = PauseSpec::default();
-        fill(&[PAUSE], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[PAUSE], &mut part)?;
         let reason = read_label(&mut part, "reason")?;
         let pauses = &mut self.read.site.pauses;
         if pauses.iter().any(|pause| pause.reason == reason.value) {
@@ -523,8 +494,7 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn queue(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = QueueSpec::default();
-        fill(tables::QUEUE, self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(tables::QUEUE, &mut part)?;
         treatment::check(&spec, &part)?;
         self.read
             .ineffective
@@ -532,9 +502,7 @@ impl SiteReader<'_> {
         recording::check(&self.read.site, &spec, &part)?;
         let name = read_name(&mut part, "name")?;
         self.assign_queue_client(&mut part, &name.value, &mut spec)?;
-        let queues = &mut self.read.site.queues;
-        let known = queues.insert(QueueName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("queue", &name)))
+        insert_unique(&mut self.read.site.queues, "queue", &name, spec)
     }
 
     /// Reads `relax`.
@@ -570,8 +538,7 @@ impl SiteReader<'_> {
 
     /// Reads one step of `relax`, which must be later than `latest` (in ms).
     fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, OperatorError> {
-        let mut step = RelaxStep::default();
-        fill(&[STEP], self, &mut part, &mut step)?;
+        let step = self.read_keys(&[STEP], &mut part)?;
         let fault = |what: String, next: &str| Err(value_error(what, next, part.location()));
         if step.after_ms <= latest {
             let seconds = step.after_ms / 1_000;
@@ -586,8 +553,7 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn agent(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = AgentSpec::default();
-        fill(&[AGENT], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[AGENT], &mut part)?;
         let named = match part.text("range")? {
             Some(range) => (expand_names(&range)?, range.place),
             None => {

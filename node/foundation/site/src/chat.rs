@@ -8,56 +8,39 @@ use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::{sources, words};
+use super::{bind, sources, words};
 
 pub(super) const CHAT: &[AccountKey] = &[
-    AccountKey::texts(
+    AccountKey::bound(
         "origins",
         "[\"https://www.example.com\", \"https://*.example.com\"]",
         "websites that may embed the widget; `\"*\"` allows all. The hosted page needs no entry",
-        |_, spec, texts| {
-            spec.chat.origins = texts.iter().map(origin).collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |spec| bind::list(&mut spec.chat.origins, |_, text| origin(&text)),
     )
-    .since(2)
-    .display_with(|spec| words::list(&spec.chat.origins)),
-    AccountKey::text(
+    .since(2),
+    AccountKey::bound(
         "title",
         "\"Customer service\"",
         "heading of the widget",
-        |_, spec, text| {
-            spec.chat.title = limited(text, 60)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.chat.title, |text| limited(text, 60)),
     )
     .since(2)
-    .display_with(|spec| shown(&spec.chat.title)),
-    AccountKey::text(
+    .display_with(|spec| words::non_empty(&spec.chat.title)),
+    AccountKey::bound(
         "greeting",
         "\"How can we help?\"",
         "text above the first message, such as a privacy notice",
-        |_, spec, text| {
-            spec.chat.greeting = limited(text, 1_000)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.chat.greeting, |text| limited(text, 1_000)),
     )
     .since(2)
-    .display_with(|spec| shown(&spec.chat.greeting)),
-    AccountKey::texts(
+    .display_with(|spec| words::non_empty(&spec.chat.greeting)),
+    AccountKey::bound(
         "proxies",
         "[\"192.0.2.80\"]",
         "reverse proxies whose X-Forwarded-For names the visitor",
-        |_, spec, texts| {
-            spec.chat.proxies = texts
-                .iter()
-                .map(sources::network)
-                .collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |spec| bind::list(&mut spec.chat.proxies, |_, text| sources::network(&text)),
     )
-    .since(2)
-    .display_with(|spec| words::list(&spec.chat.proxies)),
+    .since(2),
     AccountKey::number(
         "connections_per_address",
         "50",
@@ -90,17 +73,13 @@ pub(super) const CHAT: &[AccountKey] = &[
         |spec| &mut spec.chat.pictures_per_chat,
     )
     .since(3),
-    AccountKey::texts(
+    AccountKey::bound(
         "callback_numbers",
         "[\"+4915\", \"+4930\"]",
         "enables \"call me back\" for numbers with these prefixes",
-        |_, spec, texts| {
-            spec.chat.callback_numbers = texts.into_iter().map(prefix).collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |spec| bind::list(&mut spec.chat.callback_numbers, |_, text| prefix(text)),
     )
-    .since(2)
-    .display_with(|spec| words::list(&spec.chat.callback_numbers)),
+    .since(2),
     AccountKey::text(
         "callback_caller_id",
         "\"+493023125000\"",
@@ -113,7 +92,7 @@ pub(super) const CHAT: &[AccountKey] = &[
     )
     .since(2)
     .requires("callback_numbers")
-    .display_with(|spec| shown(&spec.chat.callback_caller_id)),
+    .display_with(|spec| words::non_empty(&spec.chat.callback_caller_id)),
     AccountKey::number(
         "callbacks_per_day",
         "50",
@@ -199,7 +178,7 @@ fn prefix(text: Located<String>) -> Result<String, OperatorError> {
     }
 }
 
-fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
+pub(super) fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
     if text.value.chars().count() > max {
         return Err(value_error(
             "the text is too long",
@@ -208,8 +187,4 @@ fn limited(text: Located<String>, max: usize) -> Result<String, OperatorError> {
         ));
     }
     Ok(text.value)
-}
-
-fn shown(text: &str) -> String {
-    words::optional(Some(text).filter(|text| !text.is_empty()))
 }

@@ -2,13 +2,15 @@
 
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{NumberKey, QueueKey, SiteKey, fill};
-use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
+use super::keys::{NumberKey, QueueKey, SiteKey};
+use super::read::{
+    Part, SiteReader, check_limit, check_reference, insert_unique, read_name, value_error,
+};
 use super::workplace::page_url;
-use super::{tables, words};
+use super::{bind, tables, words};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;
@@ -20,16 +22,12 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "client name, referenced by `client` in queues and numbers",
     ).since(1)
     .required(),
-    ClientKey::text(
+    ClientKey::bound(
         "title",
         "\"Acme\"",
         "caller ID name prefix on agents' phones; defaults to the client name",
-        |_, client, text| {
-            client.title = text.value;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|client| client.title.clone()),
+        |client| bind::verbatim(&mut client.title),
+    ).since(1),
     ClientKey::audio(
         "greeting",
         "\"hello.wav\"",
@@ -42,16 +40,12 @@ pub(super) const CLIENT: &[ClientKey] = &[
         "recording policy, unless set on the queue or number",
         |client| &mut client.record,
     ).since(1),
-    ClientKey::text(
+    ClientKey::bound(
         "script",
         "\"order\"",
         "default agent script (`[[script]]`) for the client's queues",
-        |reading, client, text| {
-            client.guide = Some(reading.agent_script_named(text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|client| words::optional(client.guide.as_ref())),
+        |client| bind::agent_script(&mut client.guide),
+    ).since(1),
     ClientKey::text(
         "pop",
         "\"https://crm.example/?phone={number}\"",
@@ -122,8 +116,7 @@ pub(super) const NUMBER: NumberKey = NumberKey::manual(
 
 impl SiteReader<'_> {
     pub(super) fn client(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = ClientSpec::default();
-        fill(tables::CLIENT, self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(tables::CLIENT, &mut part)?;
         let name = read_name(&mut part, "name")?;
         let site = &self.read.site;
         for (key, own, limit) in [
@@ -154,20 +147,15 @@ impl SiteReader<'_> {
                 "use at most {} characters on one line",
                 limits::NAME_LETTERS_MAX
             );
-            let fault = OperatorError::new(
-                code::SITE_VALUE,
+            return Err(value_error(
                 "the title cannot be displayed on phones",
                 next,
-            );
-            return Err(fault.at(name.place));
+                name.place,
+            ));
         }
         let clients = &mut self.read.site.clients;
-        if clients.len() >= limits::CLIENTS_MAX {
-            let next = format!("use at most {}", limits::CLIENTS_MAX);
-            return Err(value_error("too many clients", next, name.place));
-        }
-        let known = clients.insert(ClientName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("client", &name)))
+        check_limit(clients.len(), limits::CLIENTS_MAX, "clients", &name.place)?;
+        insert_unique(clients, "client", &name, spec)
     }
 
     pub(super) fn client_named(&self, text: &Located<String>) -> Result<ClientName, OperatorError> {

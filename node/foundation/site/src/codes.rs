@@ -7,7 +7,7 @@ use strowger_model::site::{FeatureCodes, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 
 type CodeKey = SiteKey<FeatureCodes>;
@@ -113,8 +113,7 @@ pub(super) fn check_unused(
 
 impl SiteReader<'_> {
     pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut codes = FeatureCodes::default();
-        fill(&[CODES], self, &mut part, &mut codes)?;
+        let codes = self.read_keys(&[CODES], &mut part)?;
         // A number may follow a code, so that none may begin with another. Those of a talk count only
         // there, where no other code does.
         let own = codes.all();

@@ -5,7 +5,7 @@ use strowger_platform::egress::signing_key;
 use strowger_platform::fault::{OperatorError, code};
 
 use super::account::AccountKey;
-use super::look_up::{ca_fingerprint, certificates};
+use super::bind;
 use super::read::{Part, SiteReader, value_error};
 use super::webhook::{check_url, rejection_reason};
 
@@ -13,18 +13,13 @@ use super::webhook::{check_url, rejection_reason};
 const SECRET_MIN: usize = 16;
 
 pub(super) const CONNECTOR: &[AccountKey] = &[
-    AccountKey::text(
+    AccountKey::bound(
         "url",
         "\"https://bridge.example/outbound\"",
         "URL that receives outbound messages",
-        |_, spec, text| {
-            check_url(&text)?;
-            spec.endpoint = text.value;
-            Ok(())
-        },
+        |spec| bind::checked(&mut spec.endpoint, check_url),
     ).since(2)
-    .required()
-    .display_with(|spec| spec.endpoint.clone()),
+    .required(),
     AccountKey::manual(
         "secret_file",
         "\"bridge.secret\"",
@@ -37,16 +32,12 @@ pub(super) const CONNECTOR: &[AccountKey] = &[
         "whether the URL may use `http:`, or a loopback or private address",
         |spec| &mut spec.connector.inside,
     ).since(2),
-    AccountKey::text(
+    AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, spec, text| {
-            spec.connector.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| ca_fingerprint(spec.connector.authorities.as_ref())),
+        |spec| bind::ca_file(&mut spec.connector.authorities),
+    ).since(2),
 ];
 
 impl SiteReader<'_> {

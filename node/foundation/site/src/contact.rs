@@ -7,9 +7,9 @@ use strowger_model::pbx::dial_plan::{Destination, route};
 use strowger_model::site::{SharedContact, Site};
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{ExtensionKey, SiteKey, fill};
+use super::bind;
+use super::keys::{ExtensionKey, SiteKey};
 use super::read::{Part, SiteReader, duplicate, invalid_value, read_label};
-use super::words;
 use crate::limits;
 use crate::phones::phonebook;
 
@@ -40,17 +40,13 @@ pub(super) const CONTACT: &[ContactKey] = &[
     .since(3)
     .required()
     .display_with(|contact| contact.number.clone()),
-    ContactKey::text(
+    ContactKey::bound(
         "client",
         "\"acme\"",
         "client whose phones list it; by default, the phones of no client",
-        |reading, contact, text| {
-            contact.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
+        |contact| bind::client(&mut contact.client),
     )
-    .since(3)
-    .display_with(|contact| words::optional(contact.client.as_ref())),
+    .since(3),
 ];
 
 pub(super) const UNLISTED: ExtensionKey = ExtensionKey::flag(
@@ -63,8 +59,7 @@ pub(super) const UNLISTED: ExtensionKey = ExtensionKey::flag(
 
 impl SiteReader<'_> {
     pub(super) fn shared_contact(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut contact = SharedContact::default();
-        fill(&[CONTACT], self, &mut part, &mut contact)?;
+        let mut contact = self.read_keys(&[CONTACT], &mut part)?;
         let name = read_label(&mut part, "name")?;
         contact.name.clone_from(&name.value);
         let key = match &contact.client {

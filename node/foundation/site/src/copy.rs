@@ -6,11 +6,13 @@ use strowger_model::site::{SyncSource, SyncSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::credential::{api_token, single_line};
-use super::keys::{SiteKey, fill};
-use super::look_up::{ca_fingerprint, certificates, check_address, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::credential::single_line;
+use super::keys::SiteKey;
+use super::look_up::{check_address, is_cleartext};
+use super::read::{
+    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
+};
+use super::{bind, words};
 use crate::limits;
 
 type CopyKey = SiteKey<SyncSpec>;
@@ -68,26 +70,18 @@ pub(super) const COPY: &[CopyKey] = &[
          encrypted and never displayed",
     ).since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
-    CopyKey::text(
+    CopyKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
-        |reading, spec, path| {
-            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
-    CopyKey::text(
+        |spec| bind::ca_file(&mut spec.authorities),
+    ).since(1),
+    CopyKey::bound(
         "items",
         "\"results\"",
         "reads `url` as JSON: path of the customer array, or `.` for the whole response",
-        |_, spec, text| {
-            spec.json.items = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.json.items.as_ref())),
+        |spec| bind::parsed(&mut spec.json.items, single_line),
+    ).since(2),
     CopyKey::custom(
         "fields",
         "{id = \"id\", name = \"properties.lastname\"}",
@@ -101,28 +95,20 @@ pub(super) const COPY: &[CopyKey] = &[
     ).since(2)
     .requires("items")
     .display_with(|spec| words::list(spec.json.fields.iter().map(|(column, path)| format!("{column}={path}")))),
-    CopyKey::text(
+    CopyKey::bound(
         "next_page",
         "\"paging.next.after\"",
         "path of the next page's URL or cursor; see [pagination](../integrators/crm-sync.md#pagination)",
-        |_, spec, text| {
-            spec.json.next_page = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.json.next_page, single_line),
     ).since(2)
-    .requires("items")
-    .display_with(|spec| words::optional(spec.json.next_page.as_ref())),
-    CopyKey::text(
+    .requires("items"),
+    CopyKey::bound(
         "page_parameter",
         "\"after\"",
         "query parameter for the cursor or, without `next_page`, the page number",
-        |_, spec, text| {
-            spec.json.page_parameter = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.json.page_parameter, single_line),
     ).since(2)
-    .requires("items")
-    .display_with(|spec| words::optional(spec.json.page_parameter.as_ref())),
+    .requires("items"),
     CopyKey::seconds(
         "every_s",
         "900",
@@ -159,8 +145,7 @@ fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
 impl SiteReader<'_> {
     /// Reads `[[copy]]`.
     pub(super) fn crm_sync(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = SyncSpec::default();
-        fill(&[COPY], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[COPY], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let own = CopyName::from(name.value.as_str());
         let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
@@ -185,26 +170,11 @@ impl SiteReader<'_> {
             let what = "`secret_file` and `ca_file` do not apply to a local file";
             return fault(what, "remove it, or use `url` or `line`", place);
         }
-        if let Some(path) = part.text("secret_file")? {
-            if matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url)) {
-                let what = "the secret would be sent unencrypted";
-                return fault(what, "use an https URL", path.place);
-            }
-            let secret = api_token(&path, self.attachment(&path)?)?;
-            self.read.look_ups.insert(own.secret(), secret);
-            spec.has_secret = true;
-        } else if let Some(place) = part.key_location("line") {
-            let what = "`line` requires a shared secret";
-            let next = "add secret_file and configure the same secret on the server";
-            return fault(what, next, place);
-        }
+        let is_exposed = matches!(&spec.from, SyncSource::Url(url) if is_cleartext(url));
+        spec.has_secret = self.source_secret(&mut part, own.secret(), is_exposed)?;
         let copies = &mut self.read.site.copies;
-        if copies.len() >= limits::COPIES_MAX {
-            let next = format!("use at most {}", limits::COPIES_MAX);
-            return fault("too many CRM syncs", &next, name.place);
-        }
-        let known = copies.insert(own, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("CRM sync", &name)))
+        check_limit(copies.len(), limits::COPIES_MAX, "CRM syncs", &name.place)?;
+        insert_unique(copies, "CRM sync", &name, spec)
     }
 }
 

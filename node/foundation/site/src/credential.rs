@@ -6,11 +6,11 @@ use strowger_model::site::{AccountSpec, CredentialSpec, Site};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
-use super::look_up::{ca_fingerprint, certificates, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
+use super::keys::SiteKey;
+use super::look_up::is_cleartext;
+use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::check_url;
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type CredentialKey = SiteKey<CredentialSpec>;
@@ -37,74 +37,50 @@ pub(super) const CREDENTIAL: &[CredentialKey] = &[
         "file containing only the OAuth client secret, API key or password; stored encrypted",
     ).since(2)
     .required(),
-    CredentialKey::text(
+    CredentialKey::bound(
         "token_url",
         "\"https://login.example/oauth/token\"",
         "OAuth 2 token endpoint",
-        |_, spec, text| {
-            spec.token_url = Some(token_url(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.token_url.as_ref())),
-    CredentialKey::text(
+        |spec| bind::parsed(&mut spec.token_url, token_url),
+    ).since(2),
+    CredentialKey::bound(
         "header",
         "\"X-API-Key\"",
         "header that carries the secret as its whole value",
-        |_, spec, text| {
-            spec.header = Some(header(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.header, header),
     ).since(2)
-    .alternative_to("token_url")
-    .display_with(|spec| words::optional(spec.header.as_ref())),
-    CredentialKey::text(
+    .alternative_to("token_url"),
+    CredentialKey::bound(
         "user",
         "\"pbx\"",
         "user for Basic authentication",
-        |_, spec, text| {
-            spec.user = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.user, single_line),
     ).since(2)
-    .alternative_to("header")
-    .display_with(|spec| words::optional(spec.user.as_ref())),
-    CredentialKey::text(
+    .alternative_to("header"),
+    CredentialKey::bound(
         "client_id",
         "\"strowger\"",
         "OAuth client ID; required with `token_url`",
-        |_, spec, text| {
-            spec.client_id = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.client_id.as_ref())),
-    CredentialKey::text(
+        |spec| bind::parsed(&mut spec.client_id, single_line),
+    ).since(2),
+    CredentialKey::bound(
         "scope",
         "\"contacts.read\"",
         "OAuth scopes, separated by spaces",
-        |_, spec, text| {
-            spec.scope = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.scope.as_ref())),
+        |spec| bind::parsed(&mut spec.scope, single_line),
+    ).since(2),
     CredentialKey::manual(
         "refresh_token_file",
         "\"orders.secret\"",
         "file containing only the initial refresh token; omit it for the client credentials grant",
     ).since(2)
     .display_with(|spec| words::secret(spec.has_refresh_token)),
-    CredentialKey::text(
+    CredentialKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) for `token_url`, replacing the default trust store",
-        |reading, spec, path| {
-            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+        |spec| bind::ca_file(&mut spec.authorities),
+    ).since(2),
 ];
 
 const OAUTH_KEYS: [&str; 4] = ["client_id", "scope", "refresh_token_file", "ca_file"];
@@ -213,8 +189,7 @@ fn check_integration(site: &Site, text: &Located<String>) -> Result<(), Operator
 impl SiteReader<'_> {
     /// Reads `[[credential]]`, after the integrations.
     pub(super) fn credential(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = CredentialSpec::default();
-        fill(&[CREDENTIAL], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[CREDENTIAL], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.applies_to.is_empty() {
             return Err(invalid_value(
@@ -240,8 +215,7 @@ impl SiteReader<'_> {
             self.store_secret(CredentialSpec::refresh_token(&name.value), &path)?;
             spec.has_refresh_token = true;
         }
-        let known = self.read.site.credentials.insert(name.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("credential", &name)))
+        insert_unique(&mut self.read.site.credentials, "credential", &name, spec)
     }
 
     /// Reads the secret of a channel account. It is bound to the account's `endpoint`.

@@ -5,9 +5,9 @@ use strowger_model::site::Numbering;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::emergency;
 use super::keys::GlobalKey;
 use super::read::invalid_value;
+use super::{bind, emergency};
 
 const CODE_DIGITS_MAX: usize = 8;
 /// Stands for a country that cannot be read.
@@ -68,29 +68,29 @@ pub(super) const AREA: GlobalKey = GlobalKey::text(
 .since(1)
 .display_with(|site| site.numbering.area.clone());
 
-pub(super) const TRUNK_PREFIX: GlobalKey = GlobalKey::text(
+pub(super) const TRUNK_PREFIX: GlobalKey = GlobalKey::bound(
     "trunk_prefix",
     "\"0\"",
     "national dialling prefix, such as `0`; the default depends on `country`",
-    |_, site, text| {
-        site.numbering.trunk_prefix = digits(&text, "trunk_prefix = \"0\"")?;
-        Ok(())
+    |site| {
+        bind::parsed(&mut site.numbering.trunk_prefix, |text| {
+            digits(&text, "trunk_prefix = \"0\"")
+        })
     },
 )
-.since(1)
-.display_with(|site| site.numbering.trunk_prefix.clone());
+.since(1);
 
-pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::text(
+pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::bound(
     "international_prefix",
     "\"00\"",
     "international dialling prefix, such as `00`; the default depends on `country`",
-    |_, site, text| {
-        site.numbering.international_prefix = digits(&text, "international_prefix = \"00\"")?;
-        Ok(())
+    |site| {
+        bind::parsed(&mut site.numbering.international_prefix, |text| {
+            digits(&text, "international_prefix = \"00\"")
+        })
     },
 )
-.since(1)
-.display_with(|site| site.numbering.international_prefix.clone());
+.since(1);
 
 /// The calling code of a country that the program does not know.
 fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {

@@ -8,160 +8,112 @@ use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
 use super::credential::single_line;
-use super::look_up::{ca_fingerprint, certificates};
 use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
-use super::words;
+use super::{bind, words};
 
 /// Each message stores its signature.
 const SIGNATURE_BYTES: usize = 4 << 10;
 
 pub(super) const EMAIL: &[AccountKey] = &[
-    AccountKey::text(
+    AccountKey::bound(
         "address",
         "\"support@example.com\"",
         "sender address of outbound mail",
-        |_, spec, text| {
-            spec.email.address = address(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.email.address, address),
     ).since(2)
-    .required()
-    .display_with(|spec| spec.email.address.clone()),
-    AccountKey::text(
+    .required(),
+    AccountKey::bound(
         "display_name",
         "\"Example Support\"",
         "sender name of outbound mail",
-        |_, spec, text| {
-            spec.email.display_name = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.email.display_name.as_ref())),
-    AccountKey::texts(
+        |spec| bind::parsed(&mut spec.email.display_name, single_line),
+    ).since(2),
+    AccountKey::bound(
         "aliases",
         "[\"help@example.com\"]",
         "further addresses of this mailbox, which reply-all leaves out",
-        |_, spec, texts| {
-            spec.email.aliases = texts.into_iter().map(address).collect::<Result<_, _>>()?;
-            Ok(())
-        },
-    ).since(3)
-    .display_with(|spec| words::list(&spec.email.aliases)),
+        |spec| bind::list(&mut spec.email.aliases, |_, text| address(text)),
+    ).since(3),
     AccountKey::flag(
         "reply_from_alias",
         "true",
         "whether agents reply from the alias that the customer wrote to; the SMTP login must be allowed to send as it",
         |spec| &mut spec.email.reply_from_alias,
     ).since(3),
-    AccountKey::text(
+    AccountKey::bound(
         "signature",
         "\"{agent}, Example Support\"",
         "text below agents' messages, up to 4 KiB; `{agent}` is the agent's name",
-        |_, spec, text| {
-            spec.email.signature = Some(signature(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.email.signature, signature),
     ).since(3)
     .display_with(|spec| words::optional(spec.email.signature.as_ref().map(|text| text.replace('\n', " / ")).as_ref())),
-    AccountKey::text(
+    AccountKey::bound(
         "imap",
         "\"imaps://mail.example\"",
         "`imaps://HOST`, or `imap://HOST?tls=required` for STARTTLS; omit it to send only",
-        |_, spec, text| {
-            spec.email.imap = Some(imap(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.email.imap.as_ref())),
-    AccountKey::text(
+        |spec| bind::parsed(&mut spec.email.imap, imap),
+    ).since(2),
+    AccountKey::bound(
         "smtp",
         "\"smtps://mail.example\"",
         "`smtps://HOST`, or `smtp://HOST?tls=required` for STARTTLS",
-        |_, spec, text| {
-            spec.email.smtp = smtp(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.email.smtp, smtp),
     ).since(2)
-    .required()
-    .display_with(|spec| spec.email.smtp.clone()),
-    AccountKey::text(
+    .required(),
+    AccountKey::bound(
         "user",
         "\"support\"",
         "login; by default, `address`",
-        |_, spec, text| {
-            spec.email.user = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::optional(spec.email.user.as_ref())),
+        |spec| bind::parsed(&mut spec.email.user, single_line),
+    ).since(2),
     AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password; stored encrypted. For OAuth 2, use a `[[credential]]` instead",
     ).since(2)
     .display_with(|spec| words::secret(spec.has_secret)),
-    AccountKey::text(
+    AccountKey::bound(
         "smtp_user",
         "\"anna@example.com\"",
         "SMTP login, for a shared mailbox or a relay; by default, `user`",
-        |_, spec, text| {
-            spec.email.smtp_user = Some(single_line(text)?);
-            Ok(())
-        },
-    ).since(3)
-    .display_with(|spec| words::optional(spec.email.smtp_user.as_ref())),
+        |spec| bind::parsed(&mut spec.email.smtp_user, single_line),
+    ).since(3),
     AccountKey::manual(
         "smtp_password_file",
         "\"shop.secret\"",
         "file containing only the SMTP password; by default, SMTP uses `password_file` or the credential",
     ).since(3)
     .display_with(|spec| words::secret(spec.email.has_smtp_password)),
-    AccountKey::text(
+    AccountKey::bound(
         "unsubscribe_url",
         "\"https://pbx.example\"",
         "public base URL of the one-click unsubscribe links in campaigns; defaults to the `[web]` name",
-        |_, spec, text| {
-            spec.email.unsubscribe_url = Some(unsubscribe_url(&text)?);
-            Ok(())
-        },
-    ).since(3)
-    .display_with(|spec| words::optional(spec.email.unsubscribe_url.as_ref())),
-    AccountKey::text(
+        |spec| bind::parsed(&mut spec.email.unsubscribe_url, |text| unsubscribe_url(&text)),
+    ).since(3),
+    AccountKey::bound(
         "folder",
         "\"INBOX\"",
         "IMAP folder to import from; by default, the inbox",
-        |_, spec, text| {
-            spec.email.folder = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.email.folder, single_line),
     ).since(2)
-    .requires("imap")
-    .display_with(|spec| words::optional(spec.email.folder.as_ref())),
+    .requires("imap"),
     super::email_intake::START_DATE,
     super::email_intake::IMPORT_HISTORY,
     super::email_intake::RULES,
-    AccountKey::text(
+    AccountKey::bound(
         "auto_reply",
         "\"Thank you. We will reply within one day.\"",
         "acknowledgement of a new conversation; at most one per sender and day",
-        |_, spec, text| {
-            spec.email.auto_reply = Some(auto_reply(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.email.auto_reply, auto_reply),
     ).since(2)
-    .requires("imap")
-    .display_with(|spec| words::optional(spec.email.auto_reply.as_ref())),
-    AccountKey::text(
+    .requires("imap"),
+    AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, spec, text| {
-            spec.email.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| ca_fingerprint(spec.email.authorities.as_ref())),
+        |spec| bind::ca_file(&mut spec.email.authorities),
+    ).since(2),
 ];
 
 fn address(text: Located<String>) -> Result<String, OperatorError> {

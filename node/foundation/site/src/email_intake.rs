@@ -7,9 +7,9 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::account::AccountKey;
-use super::keys::{SiteKey, fill, non_default_values};
+use super::keys::{SiteKey, non_default_values};
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 
 type RuleKey = SiteKey<EmailRule>;
 
@@ -115,17 +115,13 @@ pub(super) const RULE: &[RuleKey] = &[
                 .map(|(name, text)| format!("{name}:{text}")),
         )
     }),
-    RuleKey::text(
+    RuleKey::bound(
         "queue",
         "\"main\"",
         "queue of the new conversation, of the account's client",
-        |reading, rule, text| {
-            rule.queue = Some(reading.queue_named(&text.value, &text.place)?);
-            Ok(())
-        },
+        |rule| bind::queue(&mut rule.queue),
     )
-    .since(3)
-    .display_with(|rule| words::optional(rule.queue.as_ref())),
+    .since(3),
     RuleKey::number(
         "priority",
         "50",
@@ -222,8 +218,7 @@ impl SiteReader<'_> {
     fn email_rules(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<EmailRule>, OperatorError> {
         let (mut rules, mut total) = (Vec::new(), 0);
         for mut entry in part.sections("rules")? {
-            let mut rule = EmailRule::default();
-            fill(&[RULE], self, &mut entry, &mut rule)?;
+            let rule = self.read_keys(&[RULE], &mut entry)?;
             let count = rule.to.len() + rule.from.len() + rule.subject.len() + rule.headers.len();
             total += count;
             let fault = |what: &str, next: &str| Err(value_error(what, next, entry.location()));

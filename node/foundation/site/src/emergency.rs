@@ -9,7 +9,7 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{ExtensionKey, GlobalKey};
 use super::read::{invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 
 const DIGITS_MAX: usize = 8;
 
@@ -130,16 +130,12 @@ pub(super) const HERE: GlobalKey = GlobalKey::texts(
 .since(1)
 .display_with(|site| words::list(&site.emergency_here));
 
-pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
+pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
     "emergency_caller_id",
     "\"+4930123459\"",
     "[caller ID of emergency calls](../operators/emergency-calls.md#caller-id): the number registered for this location",
-    |_, extension, text| {
-        extension.emergency_caller_id = Some(caller_id(&text.value, &text.place)?);
-        Ok(())
-    },
-).since(2)
-.display_with(|extension| words::optional(extension.emergency_caller_id.as_ref()));
+    |extension| bind::parsed(&mut extension.emergency_caller_id, |text| caller_id(&text.value, &text.place)),
+).since(2);
 
 pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError> {
     numbering::strip_separators(text)

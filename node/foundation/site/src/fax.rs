@@ -2,11 +2,10 @@
 
 use strowger_model::site::FaxSpec;
 use strowger_platform::fault::OperatorError;
-use strowger_platform::mail_server;
 
-use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name};
-use super::words;
+use super::bind;
+use super::keys::SiteKey;
+use super::read::{Part, SiteReader, email_address, insert_unique, invalid_value, read_name};
 
 type FaxKey = SiteKey<FaxSpec>;
 
@@ -21,49 +20,31 @@ pub(super) const FAX: &[FaxKey] = &[
     )
     .since(2)
     .required(),
-    FaxKey::text(
+    FaxKey::bound(
         "queue",
         "\"main\"",
         "queue whose agents get received faxes and may send",
-        |reading, fax, text| {
-            fax.queue = Some(reading.queue_named(&text.value, &text.place)?);
-            Ok(())
-        },
+        |fax| bind::queue(&mut fax.queue),
     )
-    .since(2)
-    .display_with(|fax| words::optional(fax.queue.as_ref())),
-    FaxKey::texts(
+    .since(2),
+    FaxKey::bound(
         "email",
         "[\"fax@example.com\"]",
         "addresses that get received faxes as PDF",
-        |_, fax, texts| {
-            if let Some(text) = texts
-                .iter()
-                .find(|text| !mail_server::is_address(&text.value))
-            {
-                return Err(invalid_value(
-                    text,
-                    "a valid e-mail address",
-                    "use a value such as \"fax@example.com\"",
-                ));
-            }
-            fax.email = texts.into_iter().map(|text| text.value).collect();
-            Ok(())
+        |fax| {
+            bind::list(&mut fax.email, |_, text| {
+                email_address(text, "fax@example.com")
+            })
         },
     )
-    .since(2)
-    .display_with(|fax| words::list(&fax.email)),
-    FaxKey::text(
+    .since(2),
+    FaxKey::bound(
         "caller_id",
         "\"+4930123450\"",
         "outbound caller ID and station ID; defaults to the number that leads to this line",
-        |reading, fax, text| {
-            fax.caller_id = Some(reading.external_caller_id(text)?);
-            Ok(())
-        },
+        |fax| bind::caller_id(&mut fax.caller_id),
     )
-    .since(2)
-    .display_with(|fax| words::optional(fax.caller_id.as_ref())),
+    .since(2),
     FaxKey::text(
         "header",
         "\"Example Ltd\"",
@@ -119,13 +100,8 @@ pub(super) const FAX: &[FaxKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn fax(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = FaxSpec::default();
-        fill(&[FAX], self, &mut part, &mut spec)?;
-        let name = part.required("name")?;
-        validate_name(&name)?;
-        match self.read.site.faxes.insert(name.value.clone(), spec) {
-            Some(_) => Err(duplicate("fax line", &name)),
-            None => Ok(()),
-        }
+        let spec = self.read_keys(&[FAX], &mut part)?;
+        let name = read_name(&mut part, "name")?;
+        insert_unique(&mut self.read.site.faxes, "fax line", &name, spec)
     }
 }

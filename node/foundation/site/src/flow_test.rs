@@ -8,6 +8,7 @@ use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::site::{Script, Target};
 use strowger_platform::fault::{OperatorError, code};
 
+use super::bind;
 use super::keys::{SiteKey, fill};
 use super::read::{Part, SiteReader, invalid_value};
 use crate::walk::{
@@ -79,14 +80,11 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
         },
     ).since(1)
     .required(),
-    TestKey::text(
+    TestKey::bound(
         "from",
         "\"+493012345678\"",
         "caller ID, as used in lookups; unknown by default",
-        |_, test, text| {
-            test.caller.number = Some(text.value);
-            Ok(())
-        },
+        |test| bind::verbatim(&mut test.caller.number),
     ).since(1),
     TestKey::custom("data", "{verstat = \"failed\"}", "[call data](../operators/call-data.md) with which the call arrives", |_, test, part| {
         let data = part.named_texts("data")?.into_iter();

@@ -15,26 +15,23 @@ use strowger_platform::toml_reader::Located;
 use super::keys::{HoursKey, NumberKey, fill};
 use super::night_mode::{self, NightModeKeys};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, invalid_value, read_name,
+    value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 pub(super) const HOURS: &[HoursKey] = &[
     HoursKey::manual("name", "\"office\"", "schedule name")
         .since(1)
         .required(),
-    HoursKey::text(
+    HoursKey::bound(
         "timezone",
         "\"Asia/Shanghai\"",
         "time zone; defaults to the tenant's",
-        |_, hours, text| {
-            hours.timezone = zone_named(text)?;
-            Ok(())
-        },
+        |hours| bind::parsed(&mut hours.timezone, zone_named),
     )
-    .since(1)
-    .display_with(|hours| hours.timezone.clone()),
+    .since(1),
     day_of_week::<0>("mon", "\"09:00-12:00 13:00-18:00\"", "Monday hours"),
     day_of_week::<1>("tue", "\"09:00-18:00\"", "Tuesday hours"),
     day_of_week::<2>("wed", "\"09:00-18:00\"", "Wednesday hours"),
@@ -200,10 +197,12 @@ pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorE
             let what = format!("time range {word} starts before the previous one ends");
             return fault(what, "list the ranges in order, without overlaps");
         }
-        if spans.len() >= limits::SPANS_PER_DAY_MAX {
-            let next = format!("use at most {}", limits::SPANS_PER_DAY_MAX);
-            return fault("too many time ranges in one day".to_owned(), &next);
-        }
+        check_limit(
+            spans.len(),
+            limits::SPANS_PER_DAY_MAX,
+            "time ranges in one day",
+            &text.place,
+        )?;
         spans.push(Span { from, to });
     }
     Ok(spans)

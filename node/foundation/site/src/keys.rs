@@ -21,6 +21,7 @@ use strowger_model::targets::metric::Metric;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::bind::Binding;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::words;
 
@@ -73,6 +74,7 @@ enum Value<S: 'static> {
     Word(fn(&mut S) -> &mut dyn EnumField),
     /// The file of a sound, or a text that is spoken.
     Sound(fn(&mut S) -> &mut Option<BlobId>),
+    Bound(fn(&mut S) -> Binding<'_>),
     Text(Read<S, Located<String>>),
     Texts(Read<S, Vec<Located<String>>>),
     /// Read together with other keys, or of another form.
@@ -268,6 +270,17 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Sound(field))
     }
 
+    /// A string or list of strings that sets one field; see [`super::bind`]. `field` is also called if the key is
+    /// absent, so it must not change the spec.
+    pub(super) const fn bound(
+        name: &'static str,
+        example: &'static str,
+        meaning: &'static str,
+        field: fn(&mut S) -> Binding<'_>,
+    ) -> NeedsLevel<S> {
+        Self::declare(name, example, meaning, Value::Bound(field))
+    }
+
     pub(super) const fn text(
         name: &'static str,
         example: &'static str,
@@ -296,8 +309,8 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Own(read))
     }
 
-    /// How the list of changes shows the value. Numbers, flags, words and sounds are shown without this
-    /// function; other values are not.
+    /// How the list of changes shows the value. Numbers, flags, words, sounds and bound fields are shown
+    /// without this function; other values are not.
     pub(super) const fn display_with(mut self, shown: fn(&S) -> String) -> Self {
         self.shown = Some(shown);
         self
@@ -350,6 +363,7 @@ impl<S> SiteKey<S> {
                     *field(spec) = Some(reading.audio(&text)?);
                 }
             }
+            Value::Bound(field) => (field(spec).read)(reading, part, self.name)?,
             Value::Text(read) => {
                 if let Some(text) = part.text(self.name)? {
                     read(reading, spec, text)?;
@@ -386,6 +400,7 @@ impl<S: Clone> SiteKey<S> {
             Value::Flag(field) => Some(field(spec).to_string()),
             Value::Word(field) => Some(words::optional(field(spec).get())),
             Value::Sound(field) => Some(words::audio_hash(field(spec).as_ref())),
+            Value::Bound(field) => Some(field(spec).shown),
             Value::Apart | Value::Text(_) | Value::Texts(_) | Value::Own(_) => None,
         }
     }
@@ -405,6 +420,7 @@ impl<S: Clone> SiteKey<S> {
             Value::Apart
             | Value::Flag(_)
             | Value::Sound(_)
+            | Value::Bound(_)
             | Value::Text(_)
             | Value::Texts(_)
             | Value::Own(_) => {}
@@ -590,6 +606,31 @@ pub(super) fn fill<S>(
         }
     }
     first.map_or(Ok(()), Err)
+}
+
+impl SiteReader<'_> {
+    /// Reads a section into its default spec, as [`fill`] does.
+    pub(super) fn read_keys<S: Default>(
+        &mut self,
+        keys: &[&[SiteKey<S>]],
+        part: &mut Part<'_, '_>,
+    ) -> Result<S, OperatorError> {
+        let mut spec = S::default();
+        fill(keys, self, part, &mut spec)?;
+        Ok(spec)
+    }
+
+    /// Records the feature level of a value that is newer than its key.
+    pub(super) fn require_level(&mut self, name: &'static str, level: u32, place: String) {
+        if self
+            .read
+            .newest_key
+            .as_ref()
+            .is_none_or(|key| key.level < level)
+        {
+            self.read.newest_key = Some(NewestKey { name, level, place });
+        }
+    }
 }
 
 /// The one of `all` that a text names.

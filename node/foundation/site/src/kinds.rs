@@ -6,14 +6,15 @@ use strowger_model::crm::record::{self, built_in_kinds};
 use strowger_model::crm::{FieldSpec, FieldType, KindSpec, customer};
 use strowger_model::ids::KindName;
 use strowger_model::site::Site;
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill, non_default_values};
+use super::keys::{SiteKey, non_default_values};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
+    read_name, too_many, value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type FieldKey = SiteKey<FieldSpec>;
@@ -43,17 +44,13 @@ pub(super) const FIELD: &[FieldKey] = &[
     )
     .since(1)
     .required(),
-    FieldKey::text(
+    FieldKey::bound(
         "title",
         "\"Region\"",
         "display title; defaults to the name",
-        |_, field, text| {
-            field.title = title(text)?;
-            Ok(())
-        },
+        |field| bind::parsed(&mut field.title, title),
     )
-    .since(1)
-    .display_with(|field| field.title.clone()),
+    .since(1),
     FieldKey::text(
         "form",
         "\"choice\"",
@@ -78,8 +75,7 @@ pub(super) const FIELD: &[FieldKey] = &[
             };
             let FieldType::Choice(words) = &mut field.form else {
                 let what = "`choices` requires field type `choice`";
-                let fault = OperatorError::new(code::SITE_VALUE, what, "add form = \"choice\"");
-                return Err(fault.at(first.place.clone()));
+                return Err(value_error(what, "add form = \"choice\"", &first.place));
             };
             *words = choices(texts)?;
             Ok(())
@@ -134,16 +130,12 @@ pub(super) const KIND: &[KindKey] = &[
          `purchase` and `lead` are built in; redeclaring one adds fields to it",
     ).since(1)
     .required(),
-    KindKey::text(
+    KindKey::bound(
         "title",
         "\"Service station\"",
         "display title; defaults to the name",
-        |_, kind, text| {
-            kind.title = title(text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|kind| kind.title.clone()),
+        |kind| bind::parsed(&mut kind.title, title),
+    ).since(1),
     KindKey::custom(
         "fields",
         "[{name = \"city\", title = \"City\"}, {name = \"phone\", form = \"phone\"}]",
@@ -194,10 +186,12 @@ fn form(reading: &mut SiteReader<'_>, text: &Located<String>) -> Result<FieldTyp
 fn choices(texts: Vec<Located<String>>) -> Result<Vec<String>, OperatorError> {
     let mut words: Vec<String> = Vec::with_capacity(texts.len());
     for text in texts {
-        if words.len() >= limits::FIELD_CHOICES_MAX {
-            let next = format!("use at most {}", limits::FIELD_CHOICES_MAX);
-            return Err(value_error("too many choices", next, text.place));
-        }
+        check_limit(
+            words.len(),
+            limits::FIELD_CHOICES_MAX,
+            "choices",
+            &text.place,
+        )?;
         let place = text.place.clone();
         let word = title(text)?;
         if words.contains(&word) {
@@ -333,8 +327,7 @@ impl SiteReader<'_> {
     }
 
     fn kind(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut own = KindSpec::default();
-        fill(&[KIND], self, &mut part, &mut own)?;
+        let own = self.read_keys(&[KIND], &mut part)?;
         let name = identifier(&mut part)?;
         if THINGS.contains(&name.value.as_str()) || name.value.len() > limits::KIND_BYTES_MAX {
             let next = "use another name, such as repair";
@@ -359,13 +352,8 @@ impl SiteReader<'_> {
             spec.title.clone_from(&name.value);
         }
         let kinds = &mut self.read.site.records.kinds;
-        if kinds.len() >= limits::KINDS_MAX {
-            let next = format!("use at most {}", limits::KINDS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many record types", next);
-            return Err(fault.at(name.place));
-        }
-        let known = kinds.insert(kind, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("record type", &name)))
+        check_limit(kinds.len(), limits::KINDS_MAX, "record types", &name.place)?;
+        insert_unique(kinds, "record type", &name, spec)
     }
 
     fn fields_of_kind(&mut self, part: &mut Part<'_, '_>) -> Result<Vec<FieldSpec>, OperatorError> {
@@ -387,8 +375,7 @@ impl SiteReader<'_> {
         part: &mut Part<'_, '_>,
         own: &[&str],
     ) -> Result<(Located<String>, FieldSpec), OperatorError> {
-        let mut field = FieldSpec::default();
-        fill(&[FIELD], self, part, &mut field)?;
+        let mut field = self.read_keys(&[FIELD], part)?;
         let name = identifier(part)?;
         let fault = |what: String, next: &str| {
             let place = part.location_of("form");
@@ -418,8 +405,7 @@ pub(super) fn check_field_count(
     if fields.len() <= limits::FIELDS_MAX {
         return Ok(());
     }
-    let next = format!("use at most {}", limits::FIELDS_MAX);
-    Err(value_error("too many fields", next, &name.place))
+    Err(too_many("fields", limits::FIELDS_MAX, &name.place))
 }
 
 /// The fields of customers and the kinds of record that a site declares, for people.

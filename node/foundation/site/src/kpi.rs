@@ -6,14 +6,14 @@ use strowger_model::targets::canary::CanarySpec;
 use strowger_model::targets::metric::{Driver, Metric};
 use strowger_model::targets::{TargetSpec, percent_text};
 use strowger_platform::fault::OperatorError;
-use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill, one_of};
+use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_limit, check_reference, email_address, insert_unique, invalid_value,
+    read_name, too_many, value_error,
 };
-use super::words;
+use super::{bind, words};
 
 /// The length of an owner or process step, which alarms and table cells show.
 const LABEL_CHARS: usize = 60;
@@ -32,24 +32,24 @@ pub(super) const TARGET: &[TargetKey] = &[
     }).since(2)
     .required()
     .display_with(|spec| percent_text(spec.goal.permille)),
-    TargetKey::text("owner", "\"Anna Meyer\"", "the accountable person or team", |_, spec, text| {
-        spec.owner = label(&text)?;
-        Ok(())
-    }).since(2)
-    .required()
-    .display_with(|spec| spec.owner.clone()),
+    TargetKey::bound(
+        "owner",
+        "\"Anna Meyer\"",
+        "the accountable person or team",
+        |spec| bind::parsed(&mut spec.owner, |text| label(&text)),
+    ).since(2)
+    .required(),
     TargetKey::texts("email", "[\"anna@example.com\"]", "recipients of breach and rollback notices", |_, spec, texts| {
-        spec.email = list(&texts, address)?;
+        spec.email = list(&texts, |text| email_address(text.clone(), "anna@example.com"))?;
         Ok(())
     }).since(2)
     .display_with(|spec| words::list(&spec.email)),
-    TargetKey::texts("queues", "[\"main\"]", "queues that are measured together; all by default", |reading, spec, texts| {
-        for text in texts {
-            spec.goal.queues.insert(reading.queue_named(&text.value, &text.place)?);
-        }
-        Ok(())
-    }).since(2)
-    .display_with(|spec| words::list(&spec.goal.queues)),
+    TargetKey::bound(
+        "queues",
+        "[\"main\"]",
+        "queues that are measured together; all by default",
+        |spec| bind::queues(&mut spec.goal.queues),
+    ).since(2),
     TargetKey::number("days", "7", 1..=31, "rolling window of each daily check", |spec| &mut spec.goal.days).since(2),
     TargetKey::number("min_sample", "50", 1..=CANARY_SAMPLE, "fewest calls, surveys or reviews that are judged", |spec| &mut spec.goal.min_sample).since(2),
     TargetKey::texts("process", "[\"Shift planning\"]", "process steps that influence the metric", |_, spec, texts| {
@@ -68,30 +68,30 @@ pub(super) const CANARY: &[CanaryKey] = &[
     CanaryKey::manual("name", "\"order-first\"", "unique name")
         .since(2)
         .required(),
-    CanaryKey::text(
+    CanaryKey::bound(
         "baseline",
         "\"menu:main\"",
         "the existing menu or flow",
-        |reading, spec, text| {
-            spec.baseline = reading.canary_version(&text)?;
-            Ok(())
+        |spec| {
+            bind::resolved(&mut spec.baseline, |reading, text| {
+                reading.canary_version(&text)
+            })
         },
     )
     .since(2)
-    .required()
-    .display_with(|spec| spec.baseline.to_string()),
-    CanaryKey::text(
+    .required(),
+    CanaryKey::bound(
         "candidate",
         "\"flow:order\"",
         "the new menu or flow",
-        |reading, spec, text| {
-            spec.candidate = reading.canary_version(&text)?;
-            Ok(())
+        |spec| {
+            bind::resolved(&mut spec.candidate, |reading, text| {
+                reading.canary_version(&text)
+            })
         },
     )
     .since(2)
-    .required()
-    .display_with(|spec| spec.candidate.to_string()),
+    .required(),
     CanaryKey::number(
         "percent",
         "10",
@@ -128,22 +128,16 @@ pub(super) const CANARY: &[CanaryKey] = &[
 impl SiteReader<'_> {
     /// Reads `[[target]]`, after the queues.
     pub(super) fn kpi_target(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = TargetSpec::default();
-        fill(&[TARGET], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[TARGET], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let targets = &mut self.read.site.targets;
-        if targets.len() >= TARGETS {
-            return Err(too_many("targets", TARGETS, &name));
-        }
-        targets
-            .insert(name.value.clone(), spec)
-            .map_or(Ok(()), |_| Err(duplicate("target", &name)))
+        check_limit(targets.len(), TARGETS, "targets", &name.place)?;
+        insert_unique(targets, "target", &name, spec)
     }
 
     /// Reads `[[canary]]`, after the targets and before the check for routing loops.
     pub(super) fn canary(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = CanarySpec::default();
-        fill(&[CANARY], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[CANARY], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let invalid = |what: &str, next: &str| {
             Err(value_error(
@@ -165,12 +159,8 @@ impl SiteReader<'_> {
             );
         }
         let canaries = &mut self.read.site.canaries;
-        if canaries.len() >= CANARIES {
-            return Err(too_many("canaries", CANARIES, &name));
-        }
-        canaries
-            .insert(name.value.clone(), spec)
-            .map_or(Ok(()), |_| Err(duplicate("canary", &name)))
+        check_limit(canaries.len(), CANARIES, "canaries", &name.place)?;
+        insert_unique(canaries, "canary", &name, spec)
     }
 
     fn canary_version(&self, text: &Located<String>) -> Result<Script, OperatorError> {
@@ -228,17 +218,9 @@ fn list<T>(
     read: fn(&Located<String>) -> Result<T, OperatorError>,
 ) -> Result<Vec<T>, OperatorError> {
     match texts.get(LIST_MAX) {
-        Some(extra) => Err(too_many("entries", LIST_MAX, extra)),
+        Some(extra) => Err(too_many("entries", LIST_MAX, &extra.place)),
         None => texts.iter().map(read).collect(),
     }
-}
-
-fn too_many(things: &str, most: usize, at: &Located<String>) -> OperatorError {
-    value_error(
-        format!("too many {things}"),
-        format!("use at most {most}"),
-        &at.place,
-    )
 }
 
 fn label(text: &Located<String>) -> Result<String, OperatorError> {
@@ -252,15 +234,4 @@ fn label(text: &Located<String>) -> Result<String, OperatorError> {
         ));
     }
     Ok(label.to_owned())
-}
-
-fn address(text: &Located<String>) -> Result<String, OperatorError> {
-    if !mail_server::is_address(&text.value) {
-        return Err(invalid_value(
-            text,
-            "a valid e-mail address",
-            "use a value such as \"anna@example.com\"",
-        ));
-    }
-    Ok(text.value.clone())
 }

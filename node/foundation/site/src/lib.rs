@@ -5,6 +5,7 @@
 //! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_with_tts`]).
 
 mod account;
+mod bind;
 mod campaign;
 mod campaign_content;
 mod campaign_limits;

@@ -17,9 +17,9 @@ use strowger_model::time::TimeMs;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey, fill};
+use super::keys::{ExtensionKey, GlobalKey, SiteKey, TrunkKey};
 use super::read::{Part, SiteReader, duplicate, invalid_value};
-use super::{describe, premium, range, words};
+use super::{bind, describe, premium, range, words};
 
 const COUNT_MAX: u64 = 1_000_000_000;
 const BEGINNING_DIGITS_MAX: usize = 20;
@@ -61,24 +61,18 @@ macro_rules! limit_keys {
                 |spec| &mut spec.limits.minutes_per_month,
             ).since(1)
             .display_with(|spec| most(spec.limits.minutes_per_month)),
-            SiteKey::<$spec>::text(
+            SiteKey::<$spec>::bound(
                 "cost_per_day",
                 "\"20.00\"",
                 "daily outbound spending limit in the tenant's `currency`, priced by `[[rate]]`",
-                |_, spec, text| {
-                    spec.limits.cost_per_day = Some(parse_money(&text)?);
-                    Ok(())
-                },
+                |spec| bind::parsed(&mut spec.limits.cost_per_day, |text| parse_money(&text)),
             ).since(1)
             .display_with(|spec| most(spec.limits.cost_per_day.map(format_amount))),
-            SiteKey::<$spec>::text(
+            SiteKey::<$spec>::bound(
                 "cost_per_month",
                 "\"200.00\"",
                 "the same limit per month",
-                |_, spec, text| {
-                    spec.limits.cost_per_month = Some(parse_money(&text)?);
-                    Ok(())
-                },
+                |spec| bind::parsed(&mut spec.limits.cost_per_month, |text| parse_money(&text)),
             ).since(1)
             .display_with(|spec| most(spec.limits.cost_per_month.map(format_amount))),
             SiteKey::<$spec>::texts(
@@ -116,31 +110,23 @@ macro_rules! limit_keys {
                 },
             ).since(1)
             .display_with(|spec| beginnings_of(&spec.limits.numbers, false)),
-            SiteKey::<$spec>::text(
+            SiteKey::<$spec>::bound(
                 "hours_out",
                 "\"office\"",
                 "[business hours](../operators/business-hours.md) outside which new outbound calls are barred",
-                |reading, spec, text| {
-                    spec.limits.hours = Some(reading.hours_named(&text)?);
-                    Ok(())
-                },
-            ).since(1)
-            .display_with(|spec| words::optional(spec.limits.hours.as_ref())),
+                |spec| bind::hours(&mut spec.limits.hours),
+            ).since(1),
         ]
     };
 }
 
 pub(super) const EXTENSION: &[ExtensionKey] = limit_keys!(ExtensionSpec:
-    ExtensionKey::text(
+    ExtensionKey::bound(
         "client",
         "\"acme\"",
         "client that its outbound calls are made for; the client's limits also apply",
-        |reading, extension, text| {
-            extension.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
+        |extension| bind::client(&mut extension.client),
     ).since(1)
-    .display_with(|extension| words::optional(extension.client.as_ref()))
 );
 
 pub(super) const CLIENT: &[SiteKey<ClientSpec>] = limit_keys!(ClientSpec:
@@ -181,10 +167,7 @@ pub(super) const TENANT: &[GlobalKey] = &[
         },
     )
     .since(1)
-    .display_with(|site| {
-        let own = Some(&site.tariff.currency);
-        words::optional(own.filter(|own| !own.is_empty()))
-    }),
+    .display_with(|site| words::non_empty(&site.tariff.currency)),
     GlobalKey::texts(
         "countries",
         "[\"HK\", \"853\"]",
@@ -232,14 +215,11 @@ pub(super) const RATE: &[SiteKey<RateSpec>] = &[
     )
     .since(1)
     .required(),
-    SiteKey::<RateSpec>::text(
+    SiteKey::<RateSpec>::bound(
         "per_minute",
         "\"0.10\"",
         "price per minute or part minute, in the tenant's `currency`",
-        |_, rate, text| {
-            rate.per_minute = parse_money(&text)?;
-            Ok(())
-        },
+        |rate| bind::parsed(&mut rate.per_minute, |text| parse_money(&text)),
     )
     .since(1)
     .required()
@@ -579,8 +559,7 @@ fn digits(country: &str) -> (u8, u8) {
 
 impl SiteReader<'_> {
     pub(super) fn rate(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = RateSpec::default();
-        fill(&[RATE], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[RATE], &mut part)?;
         let text = part.required("prefix")?;
         for prefix in beginnings(&self.read.site, &text)? {
             let rates = &mut self.read.site.tariff.rates;

@@ -12,11 +12,12 @@ use strowger_platform::lookup::http::KEY;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::api_token;
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
+    read_name, validate_name, value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type LookUpKey = SiteKey<LookupSpec>;
@@ -76,10 +77,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
                 if spec.fields.contains(&text.value) {
                     return Err(duplicate("field", &text));
                 }
-                if spec.fields.len() >= LOOK_UP_FIELDS {
-                    let next = format!("use at most {LOOK_UP_FIELDS}");
-                    return Err(value_error("too many fields", next, text.place));
-                }
+                check_limit(spec.fields.len(), LOOK_UP_FIELDS, "fields", &text.place)?;
                 spec.fields.push(text.value);
             }
             Ok(())
@@ -94,16 +92,12 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
          encrypted and never displayed",
     ).since(1)
     .display_with(|spec| words::secret(spec.has_secret)),
-    LookUpKey::text(
+    LookUpKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store; with `line`, also enables TLS",
-        |reading, spec, path| {
-            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+        |spec| bind::ca_file(&mut spec.authorities),
+    ).since(1),
     LookUpKey::number(
         "at_once",
         "8",
@@ -119,11 +113,6 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         |spec| &mut spec.keep_ms,
     ).since(1),
 ];
-
-/// The first digits of the hash of certificates: enough to see that they changed.
-pub(super) fn ca_fingerprint(pem: Option<&String>) -> String {
-    words::optional(pem.map(|pem| words::short_hash(pem)))
-}
 
 /// Checks an address that is asked about keys. Nothing that callers type may choose the host.
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
@@ -208,42 +197,56 @@ pub(super) fn is_loopback(address: &str) -> bool {
 }
 
 impl SiteReader<'_> {
+    pub(super) fn look_up_named(
+        &self,
+        name: &Located<String>,
+    ) -> Result<LookUpName, OperatorError> {
+        let known = self.read.site.look_ups.keys().map(LookUpName::as_str);
+        check_reference("look_up", &name.value, &name.place, known)?;
+        Ok(LookUpName::from(name.value.as_str()))
+    }
+
+    /// Stores the `secret_file` of a lookup or CRM sync under `name`. Returns whether there is one.
+    pub(super) fn source_secret(
+        &mut self,
+        part: &mut Part<'_, '_>,
+        name: LookUpName,
+        is_cleartext: bool,
+    ) -> Result<bool, OperatorError> {
+        let Some(path) = part.text("secret_file")? else {
+            return part.key_location("line").map_or(Ok(false), |place| {
+                let next = "add secret_file and configure the same secret on the server";
+                Err(value_error("`line` requires a shared secret", next, place))
+            });
+        };
+        if is_cleartext {
+            let what = "the secret would be sent unencrypted";
+            return Err(value_error(what, "use an https URL", path.place));
+        }
+        let secret = api_token(&path, self.attachment(&path)?)?;
+        self.read.look_ups.insert(name, secret);
+        Ok(true)
+    }
+
     pub(super) fn lookup(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = LookupSpec::default();
-        fill(&[LOOK_UP], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[LOOK_UP], &mut part)?;
         let name = read_name(&mut part, "name")?;
-        let fault = |what: &str, next: &str, place: String| Err(value_error(what, next, place));
         let own = ["secret_file", "ca_file"].map(|key| part.key_location(key));
         if let Some(place) = own.into_iter().flatten().next()
             && spec.from == LookupSource::Customers
         {
             let what = "`secret_file` and `ca_file` do not apply to the built-in CRM";
-            return fault(what, "remove it, or use `url` or `line`", place);
-        }
-        if let Some(path) = part.text("secret_file")? {
-            if matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url)) {
-                let what = "the secret would be sent unencrypted";
-                return fault(what, "use an https URL", path.place);
-            }
-            let secret = api_token(&path, self.attachment(&path)?)?;
-            let own = LookUpName::from(name.value.as_str());
-            self.read.look_ups.insert(own, secret);
-            spec.has_secret = true;
-        } else if let Some(place) = part.key_location("line") {
-            let what = "`line` requires a shared secret";
-            return fault(
+            return Err(value_error(
                 what,
-                "add secret_file and configure the same secret on the server",
+                "remove it, or use `url` or `line`",
                 place,
-            );
+            ));
         }
+        let is_exposed = matches!(&spec.from, LookupSource::Url(url) if is_cleartext(url));
+        spec.has_secret = self.source_secret(&mut part, name.value.as_str().into(), is_exposed)?;
         let look_ups = &mut self.read.site.look_ups;
-        if look_ups.len() >= limits::LOOK_UPS_MAX {
-            let next = format!("use at most {}", limits::LOOK_UPS_MAX);
-            return fault("too many lookups", &next, name.place);
-        }
-        let known = look_ups.insert(LookUpName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("lookup", &name)))
+        check_limit(look_ups.len(), limits::LOOK_UPS_MAX, "lookups", &name.place)?;
+        insert_unique(look_ups, "lookup", &name, spec)
     }
 }
 

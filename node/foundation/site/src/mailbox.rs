@@ -4,12 +4,13 @@ use strowger_model::ids::Extension;
 use strowger_model::site::{Callback, MailboxOwner, MailboxSpec};
 use strowger_model::voicemail::pin::PIN_LENGTH;
 use strowger_platform::fault::OperatorError;
-use strowger_platform::mail_server;
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{GlobalKey, SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, expand_names, invalid_value, value_error};
-use super::{range, words};
+use super::read::{
+    Part, SiteReader, duplicate, email_address, expand_names, invalid_value, value_error,
+};
+use super::{bind, range, words};
 use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
@@ -92,33 +93,29 @@ pub(super) const MAILBOX: &[MailboxKey] = &[
     )
     .since(1)
     .display_with(|mailbox| mailbox.language.code()),
-    MailboxKey::text(
+    MailboxKey::bound(
         "email",
         "\"a@example.com\"",
         "address for [voicemail to e-mail](../operators/voicemail.md#voicemail-to-e-mail), with \
          the audio attached; `{id}` expands to the extension",
-        |_, mailbox, text| {
-            if !mail_server::is_address(&text.value) {
-                let next = "use a value such as \"a@example.com\"";
-                return Err(invalid_value(&text, "a valid e-mail address", next));
-            }
-            mailbox.email = Some(text.value);
-            Ok(())
+        |mailbox| {
+            bind::parsed(&mut mailbox.email, |text| {
+                email_address(text, "a@example.com")
+            })
         },
     )
-    .since(1)
-    .display_with(|mailbox| words::optional(mailbox.email.as_ref())),
-    MailboxKey::text(
+    .since(1),
+    MailboxKey::bound(
         "operator",
         "\"queue:main\"",
         "destination for callers who press 0; defaults to the tenant's `voicemail_operator`",
-        |reading, mailbox, text| {
-            mailbox.operator = Some(reading.exit_target(&text)?);
-            Ok(())
+        |mailbox| {
+            bind::resolved(&mut mailbox.operator, |reading, text| {
+                reading.exit_target(&text)
+            })
         },
     )
-    .since(3)
-    .display_with(|mailbox| words::optional(mailbox.operator.as_ref())),
+    .since(3),
     MailboxKey::texts(
         "members",
         "[\"1001\"]",

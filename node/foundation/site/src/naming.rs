@@ -1,9 +1,11 @@
 //! How names and texts may be written in a site file, and what its author is told about those that cannot be meant.
 
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use strowger_dialplan::numbering;
 use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::mail_server;
 use strowger_platform::toml_reader::{Located, nearest};
 
 use super::read::Part;
@@ -44,18 +46,19 @@ pub(super) fn read_label(
     part: &mut Part<'_, '_>,
     key: &'static str,
 ) -> Result<Located<String>, OperatorError> {
-    let words = part.required(key)?;
-    let text = &words.value;
-    let fits = (1..=limits::NAME_LETTERS_MAX).contains(&text.chars().count());
-    if fits && text.trim() == text && !text.chars().any(char::is_control) {
-        return Ok(words);
+    let label = part.required(key)?;
+    bounded_line(label.clone(), limits::NAME_LETTERS_MAX).map(|_| label)
+}
+
+/// A text on one line, of so many letters at most.
+pub(super) fn bounded_line(text: Located<String>, most: usize) -> Result<String, OperatorError> {
+    let fits = (1..=most).contains(&text.value.chars().count());
+    if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
+        return Ok(text.value);
     }
-    let wanted = format!("1 to {} printable characters", limits::NAME_LETTERS_MAX);
-    Err(invalid_value(
-        &words,
-        &wanted,
-        "use a single line without leading or trailing spaces",
-    ))
+    let wanted = format!("1 to {most} printable characters");
+    let next = "use a single line without leading or trailing spaces";
+    Err(invalid_value(&text, &wanted, next))
 }
 
 pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError> {
@@ -79,6 +82,14 @@ pub(super) fn check_name(name: &str) -> Result<(), String> {
         "\"{name}\" is not a valid name of 1 to {} characters",
         limits::NAME_LETTERS_MAX
     ))
+}
+
+pub(super) fn email_address(text: Located<String>, example: &str) -> Result<String, OperatorError> {
+    if mail_server::is_address(&text.value) {
+        return Ok(text.value);
+    }
+    let next = format!("use a value such as \"{example}\"");
+    Err(invalid_value(&text, "a valid e-mail address", &next))
 }
 
 pub(super) fn parse_value<T: FromStr>(
@@ -106,6 +117,38 @@ pub(super) fn invalid_value(text: &Located<String>, wanted: &str, next: &str) ->
 pub(super) fn duplicate(word: &str, name: &Located<String>) -> OperatorError {
     let what = format!("{word} {} already exists", name.value);
     OperatorError::new(code::SITE_DUPLICATE, what, "remove one of them").at(name.place.clone())
+}
+
+/// Adds a named object to its section, and rejects a duplicate name.
+pub(super) fn insert_unique<K: Ord + From<String>, V>(
+    objects: &mut BTreeMap<K, V>,
+    word: &str,
+    name: &Located<String>,
+    spec: V,
+) -> Result<(), OperatorError> {
+    let known = objects.insert(K::from(name.value.clone()), spec);
+    known.map_or(Ok(()), |_| Err(duplicate(word, name)))
+}
+
+/// Rejects one more of `things` if `count` has reached `max`.
+pub(super) fn check_limit(
+    count: usize,
+    max: usize,
+    things: &str,
+    place: &str,
+) -> Result<(), OperatorError> {
+    if count < max {
+        return Ok(());
+    }
+    Err(too_many(things, max, place))
+}
+
+pub(super) fn too_many(things: &str, max: usize, place: &str) -> OperatorError {
+    value_error(
+        format!("too many {things}"),
+        format!("use at most {max}"),
+        place,
+    )
 }
 
 pub(super) fn check_reference<'k>(

@@ -6,7 +6,7 @@ use strowger_model::site::{NetworkSpec, Site};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, TrunkKey, fill};
+use super::keys::{SiteKey, TrunkKey};
 use super::read::{
     Part, SiteReader, check_reference, duplicate, parse_value, read_name, value_error,
 };
@@ -97,8 +97,7 @@ fn unclaimed_address(site: &Site, text: &Located<String>) -> Result<IpAddr, Oper
 
 impl SiteReader<'_> {
     pub(super) fn network(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = NetworkSpec::default();
-        fill(&[NETWORK], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[NETWORK], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.addresses.is_empty() {
             let what = format!("network {} has no addresses", name.value);

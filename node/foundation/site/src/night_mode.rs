@@ -7,20 +7,17 @@ use strowger_platform::toml_reader::Located;
 
 use super::keys::{HoursKey, one_of};
 use super::read::{Part, SiteReader, value_error};
-use super::{codes, paging, range, words};
+use super::{bind, codes, paging, range, words};
 
-pub(super) const CODE: HoursKey = HoursKey::text(
+pub(super) const CODE: HoursKey = HoursKey::bound(
     "night_code",
     "\"*280\"",
     "feature code and BLF key that toggles [night mode](../operators/business-hours.md#night-mode)",
-    |_, hours, text| {
-        hours.night.code = codes::parse_code(text)?;
-        Ok(())
-    },
+    |hours| bind::parsed(&mut hours.night.code, codes::parse_code),
 )
 .since(3)
 .requires("night_extensions")
-.display_with(|hours| words::optional(Some(&hours.night.code).filter(|code| !code.is_empty())));
+.display_with(|hours| words::non_empty(&hours.night.code));
 
 pub(super) const EXTENSIONS: HoursKey = HoursKey::manual(
     "night_extensions",

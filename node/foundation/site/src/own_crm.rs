@@ -2,17 +2,17 @@
 //! calls are written.
 
 use strowger_formats::table::crm::CustomerColumns;
-use strowger_model::ids::{CrmName, LookUpName};
+use strowger_model::ids::CrmName;
 use strowger_model::site::{CallLogTarget, CrmSpec, LookupSource};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::{Located, nearest};
 
 use super::carrier::parse_password;
-use super::keys::{SiteKey, fill};
-use super::look_up::{ca_fingerprint, certificates, check_address};
-use super::read::{Part, SiteReader, check_reference, duplicate, read_name, value_error};
+use super::keys::SiteKey;
+use super::look_up::check_address;
+use super::read::{Part, SiteReader, check_limit, insert_unique, read_name, value_error};
 use super::webhook::{check_signing_secret, check_url, rejection_reason};
-use super::words;
+use super::{bind, words};
 use crate::limits;
 use crate::record_kind::customer_kind;
 
@@ -22,21 +22,14 @@ pub(super) const CRM: &[CrmKey] = &[
     CrmKey::manual("name", "\"own\"", "name used in commands and alarms")
         .since(1)
         .required(),
-    CrmKey::text(
+    CrmKey::bound(
         "card",
         "\"orders\"",
         "`[[look_up]]` that identifies the caller, keyed by caller ID such as +861062345678. Its \
          fields are named as in a [customer file](../supervisors/customer-import.md)",
-        |reading, crm, text| {
-            let known = reading.read.site.look_ups.keys();
-            let known = known.map(LookUpName::as_str);
-            check_reference("look_up", &text.value, &text.place, known)?;
-            crm.card = Some(LookUpName::from(text.value));
-            Ok(())
-        },
+        |crm| bind::look_up(&mut crm.card),
     )
-    .since(1)
-    .display_with(|crm| words::optional(crm.card.as_ref())),
+    .since(1),
     CrmKey::custom(
         "fields",
         "{tier = \"state\"}",
@@ -99,18 +92,14 @@ pub(super) const CRM: &[CrmKey] = &[
     .since(1)
     .requires("calls")
     .display_with(|crm| words::secret(crm.has_secret)),
-    CrmKey::text(
+    CrmKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) for the host in `calls`, replacing the default trust store",
-        |reading, crm, path| {
-            crm.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
+        |crm| bind::ca_file(&mut crm.authorities),
     )
     .since(1)
-    .requires("calls")
-    .display_with(|crm| ca_fingerprint(crm.authorities.as_ref())),
+    .requires("calls"),
     CrmKey::flag(
         "inside",
         "false",
@@ -140,31 +129,21 @@ pub(super) const CRM: &[CrmKey] = &[
         |crm| &mut crm.link_days,
     )
     .since(1),
-    CrmKey::text(
+    CrmKey::bound(
         "client",
         "\"acme\"",
         "restricts this CRM to one client's calls",
-        |reading, crm, text| {
-            crm.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
+        |crm| bind::client(&mut crm.client),
     )
-    .since(1)
-    .display_with(|crm| words::optional(crm.client.as_ref())),
-    CrmKey::texts(
+    .since(1),
+    CrmKey::bound(
         "queues",
         "[\"main\"]",
         "restricts this CRM to these queues. A queue match takes precedence over a client match, \
          then an unrestricted CRM",
-        |reading, crm, texts| {
-            let queues = texts.iter();
-            let queues = queues.map(|text| reading.queue_named(&text.value, &text.place));
-            crm.queues = queues.collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |crm| bind::queues(&mut crm.queues),
     )
-    .since(1)
-    .display_with(|crm| words::list(&crm.queues)),
+    .since(1),
 ];
 
 pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
@@ -186,8 +165,7 @@ pub(super) fn describe((name, spec): (&CrmName, &CrmSpec)) -> String {
 
 impl SiteReader<'_> {
     pub(super) fn crm(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = CrmSpec::default();
-        fill(&[CRM], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[CRM], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.card.is_none() && spec.calls.is_none() {
             let next = "add `card`, `calls` or both";
@@ -211,12 +189,8 @@ impl SiteReader<'_> {
             let next = "use different queues or a different client";
             return Err(value_error(what, next, name.place));
         }
-        if crms.len() >= limits::CRMS_MAX {
-            let next = format!("use at most {}", limits::CRMS_MAX);
-            return Err(value_error("too many external CRMs", next, name.place));
-        }
-        let known = crms.insert(own, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("crm", &name)))
+        check_limit(crms.len(), limits::CRMS_MAX, "external CRMs", &name.place)?;
+        insert_unique(crms, "crm", &name, spec)
     }
 
     /// Refuses a card that would never become a customer.
@@ -292,6 +266,8 @@ impl SiteReader<'_> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+
+    use strowger_model::ids::LookUpName;
 
     use super::super::{ParsedSite, read};
     use super::*;

@@ -9,7 +9,7 @@ use strowger_model::site::PageSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{ExtensionKey, SiteKey, fill};
+use super::keys::{ExtensionKey, SiteKey};
 use super::read::{
     Part, SiteReader, duplicate, expand_names, normalize_number, validate_name, value_error,
 };
@@ -74,8 +74,7 @@ pub(super) fn extensions(
 impl SiteReader<'_> {
     /// Reads `[[page]]`, after everything else that has a number.
     pub(super) fn paging_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = PageSpec::default();
-        fill(&[PAGE], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[PAGE], &mut part)?;
         let number = normalize_number(part.required("number")?)?;
         validate_name(&number)?;
         let (site, digits) = (&mut self.read.site, number.value.as_str());

@@ -1,12 +1,11 @@
 //! Parking places of a site file.
 
 use strowger_model::ids::Extension;
-use strowger_model::pbx::parking::ParkSpec;
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{ParkKey, fill};
+use super::keys::ParkKey;
 use super::read::{
-    Part, SiteReader, duplicate, expand_names, invalid_value, validate_name, value_error,
+    Part, SiteReader, check_limit, duplicate, expand_names, invalid_value, validate_name,
 };
 use super::{emergency, words};
 use crate::limits;
@@ -62,8 +61,7 @@ pub(super) const PARK: &[ParkKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn park(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = ParkSpec::default();
-        fill(&[PARK], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[PARK], &mut part)?;
         let range = part.required("range")?;
         for value in expand_names(&range)? {
             let place = range.with_value(value);
@@ -79,10 +77,12 @@ impl SiteReader<'_> {
             if spec.lot.as_ref() == Some(&place.value) || site.is_parking_lot(&place.value) {
                 return Err(duplicate("parking lot", &place));
             }
-            if site.parking.len() >= limits::PARKING_PLACES_MAX {
-                let next = format!("use at most {}", limits::PARKING_PLACES_MAX);
-                return Err(value_error("too many parking slots", next, place.place));
-            }
+            check_limit(
+                site.parking.len(),
+                limits::PARKING_PLACES_MAX,
+                "parking slots",
+                &place.place,
+            )?;
             if site
                 .parking
                 .insert(place.value.clone(), spec.clone())

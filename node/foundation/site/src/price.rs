@@ -5,10 +5,10 @@ use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{GlobalKey, SiteKey, fill};
+use super::keys::{GlobalKey, SiteKey};
 use super::limit::{format_amount, parse_money};
 use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type ClientKey = SiteKey<ClientSpec>;
@@ -117,15 +117,12 @@ pub(super) const CLIENT: &[ClientKey] = &[
     )
     .since(1)
     .display_with(|client| words::list(client.prices.iter().map(price_words))),
-    ClientKey::text(
+    ClientKey::bound(
         "agent_minute",
         "\"0.40\"",
         "internal cost per agent minute (talk, hold and wrap-up), in the tenant's `currency`; \
          hidden from the client",
-        |_, client, text| {
-            client.agent_minute = Some(parse_money(&text)?);
-            Ok(())
-        },
+        |client| bind::parsed(&mut client.agent_minute, |text| parse_money(&text)),
     )
     .since(1)
     .display_with(|client| words::optional(client.agent_minute.map(format_amount))),
@@ -163,14 +160,11 @@ pub(super) const PRICE: &[PriceKey] = &[
     .since(1)
     .required(),
     PriceKey::manual("name", "\"order\"", "the billable `[[outcome]]`").since(1),
-    PriceKey::text(
+    PriceKey::bound(
         "amount",
         "\"0.80\"",
         "unit price, in the tenant's `currency`",
-        |_, price, text| {
-            price.amount = parse_money(&text)?;
-            Ok(())
-        },
+        |price| bind::parsed(&mut price.amount, |text| parse_money(&text)),
     )
     .since(1)
     .required(),
@@ -208,8 +202,7 @@ impl SiteReader<'_> {
     }
 
     fn price(&mut self, mut part: Part<'_, '_>) -> Result<PriceSpec, OperatorError> {
-        let mut price = Price::default();
-        fill(&[PRICE], self, &mut part, &mut price)?;
+        let price = self.read_keys(&[PRICE], &mut part)?;
         let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         let name = part.peek("name").map(str::to_owned);
         let per = match (price.unit.unwrap_or(PricedUnit::Call), name) {

@@ -3,7 +3,7 @@
 use strowger_model::site::Privacy;
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{Part, SiteReader};
 
 type PrivacyKey = SiteKey<Privacy>;
@@ -35,9 +35,7 @@ pub(super) const PRIVACY: &[PrivacyKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn privacy(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut privacy = Privacy::default();
-        fill(&[PRIVACY], self, &mut part, &mut privacy)?;
-        self.read.site.privacy = privacy;
+        self.read.site.privacy = self.read_keys(&[PRIVACY], &mut part)?;
         Ok(())
     }
 }

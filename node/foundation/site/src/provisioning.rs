@@ -3,12 +3,12 @@
 
 use strowger_model::ids::BlobId;
 use strowger_model::limits::PHONE_LAMPS;
-use strowger_model::site::{PhoneModel, Provisioning, Target};
+use strowger_model::site::{PhoneModel, Target};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::keys::{NameKey, ProvisioningKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
+use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::sources::network;
 use super::words;
 use crate::limits;
@@ -40,8 +40,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
         |reading, phones, texts| {
             if let Some(text) = texts.get(PHONE_LAMPS) {
                 let what = format!("more than {PHONE_LAMPS} BLF keys");
-                let fault = OperatorError::new(code::SITE_VALUE, what, "remove some: no phone has that many keys");
-                return Err(fault.at(text.place.clone()));
+                return Err(value_error(what, "remove some: no phone has that many keys", &text.place));
             }
             for text in &texts {
                 phones.lamps.push(reading.lamp(text)?);
@@ -85,8 +84,7 @@ pub(super) const PHONE_MODEL: &[NameKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn provisioning(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut phones = Provisioning::default();
-        fill(&[PROVISIONING], self, &mut part, &mut phones)?;
+        let phones = self.read_keys(&[PROVISIONING], &mut part)?;
         let all = &mut self.read.site.provisioning;
         (all.networks, all.lamps) = (phones.networks, phones.lamps);
         all.has_phonebook = phones.has_phonebook;
@@ -107,9 +105,12 @@ impl SiteReader<'_> {
             like: like.value,
             template: self.template(&template, model)?,
         };
-        let models = &mut self.read.site.provisioning.models;
-        let known = models.insert(name.value.clone(), own);
-        known.map_or(Ok(()), |_| Err(duplicate("phone model", &name)))
+        insert_unique(
+            &mut self.read.site.provisioning.models,
+            "phone model",
+            &name,
+            own,
+        )
     }
 
     /// A target that a key can dial.
@@ -184,6 +185,7 @@ mod tests {
 
     use strowger_model::ids::{Extension, Mac};
     use strowger_model::pbx::provisioning::PhoneSpec;
+    use strowger_model::site::Provisioning;
     use strowger_model::site::Site;
 
     use super::super::{diff, read};

@@ -2,29 +2,28 @@
 
 use std::net::IpAddr;
 
-use strowger_model::site::NatSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{PublicKey, fill};
+use super::keys::PublicKey;
 use super::read::{Part, SiteReader, invalid_value, parse_value, value_error};
 use super::sources::network;
 use super::whole::unusable_reason;
-use super::words;
+use super::{bind, words};
 
 pub(super) const PUBLIC: &[PublicKey] = &[
-    PublicKey::text(
+    PublicKey::bound(
         "address",
         "\"203.0.113.5\"",
         "public IP address of the NAT router, as seen by carriers and remote phones",
-        |reading, public, text| {
-            public.address = address(&text, &reading.read.site.service_addresses)?;
-            Ok(())
+        |public| {
+            bind::resolved(&mut public.address, |reading, text| {
+                address(&text, &reading.read.site.service_addresses)
+            })
         },
     )
     .since(1)
-    .required()
-    .display_with(|public| public.address.to_string()),
+    .required(),
     PublicKey::texts(
         "inside",
         "[\"10.0.0.0/8\", \"192.168.0.0/16\"]",
@@ -68,8 +67,7 @@ fn address(text: &Located<String>, service_addresses: &[IpAddr]) -> Result<IpAdd
 
 impl SiteReader<'_> {
     pub(super) fn public(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut public = NatSpec::default();
-        fill(&[PUBLIC], self, &mut part, &mut public)?;
+        let public = self.read_keys(&[PUBLIC], &mut part)?;
         let own = public.address;
         if let Some(network) = public.inside.iter().find(|inside| inside.contains(&own)) {
             let what = format!("public address {own} is in the local network {network}");
@@ -88,6 +86,8 @@ impl SiteReader<'_> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+
+    use strowger_model::site::NatSpec;
 
     use super::super::diff::difference;
     use super::super::{ParsedSite, read};

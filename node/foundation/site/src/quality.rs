@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 
 use strowger_model::conversation::Medium;
 use strowger_model::crm::Direction;
-use strowger_model::ids::{AgentId, QueueName, TeamName};
+use strowger_model::ids::{AgentId, TeamName};
 use strowger_model::limits::{SCORECARD_CRITERIA, SCORECARD_SCALE};
 use strowger_model::quality::review::VOICE;
 use strowger_model::quality::scorecard::{Criterion, SamplingRule, Scorecard};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill, non_default_values, one_of};
-use super::naming::{check_reference, duplicate, validate_name, value_error};
-use super::read::{Part, SiteReader};
-use super::words;
+use super::keys::{SiteKey, non_default_values, one_of};
+use super::naming::{check_reference, duplicate, value_error};
+use super::read::{Part, SiteReader, check_limit, insert_unique, read_name};
+use super::{bind, words};
 
 type CardKey = SiteKey<Scorecard>;
 type CriterionKey = SiteKey<Criterion>;
@@ -27,28 +27,17 @@ pub(super) const SCORECARD: &[CardKey] = &[
     CardKey::manual("name", "\"service\"", "name of the scorecard")
         .since(2)
         .required(),
-    CardKey::text(
-        "title",
-        "\"Customer service\"",
-        "display name",
-        |_, card, text| {
-            card.title = short(text)?;
-            Ok(())
-        },
-    )
-    .since(2)
-    .display_with(|card| card.title.clone()),
-    CardKey::text(
+    CardKey::bound("title", "\"Customer service\"", "display name", |card| {
+        bind::parsed(&mut card.title, short)
+    })
+    .since(2),
+    CardKey::bound(
         "client",
         "\"acme\"",
         "the only client whose contacts it scores; shared by default",
-        |reading, card, text| {
-            card.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
+        |card| bind::client(&mut card.client),
     )
-    .since(2)
-    .display_with(|card| words::optional(card.client.as_ref())),
+    .since(2),
     CardKey::number(
         "pass_percent",
         "85",
@@ -90,28 +79,20 @@ pub(super) const CRITERION: &[CriterionKey] = &[
     CriterionKey::manual("name", "\"solution\"", "unique within the scorecard")
         .since(2)
         .required(),
-    CriterionKey::text(
+    CriterionKey::bound(
         "title",
         "\"Solves the problem\"",
         "the question; defaults to the name",
-        |_, criterion, text| {
-            criterion.title = short(text)?;
-            Ok(())
-        },
+        |criterion| bind::parsed(&mut criterion.title, short),
     )
-    .since(2)
-    .display_with(|criterion| criterion.title.clone()),
-    CriterionKey::text(
+    .since(2),
+    CriterionKey::bound(
         "help",
         "\"5 = solved and confirmed\"",
         "guidance for reviewers",
-        |_, criterion, text| {
-            criterion.help = short(text)?;
-            Ok(())
-        },
+        |criterion| bind::parsed(&mut criterion.help, short),
     )
-    .since(2)
-    .display_with(|criterion| criterion.help.clone()),
+    .since(2),
     CriterionKey::number("weight", "3", 0..=1_000, "relative weight", |criterion| {
         &mut criterion.weight
     })
@@ -144,18 +125,14 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     RuleKey::manual("name", "\"weekly\"", "name of the rule")
         .since(2)
         .required(),
-    RuleKey::text(
+    RuleKey::bound(
         "scorecard",
         "\"service\"",
         "scorecard of its reviews",
-        |reading, rule, text| {
-            rule.scorecard = reading.scorecard_named(&text)?;
-            Ok(())
-        },
+        |rule| bind::scorecard(&mut rule.scorecard),
     )
     .since(2)
-    .required()
-    .display_with(|rule| rule.scorecard.clone()),
+    .required(),
     RuleKey::number(
         "percent",
         "5",
@@ -181,21 +158,10 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     )
     .since(2)
     .requires("max_per_agent"),
-    RuleKey::texts(
-        "queues",
-        "[\"main\"]",
-        "only these queues",
-        |reading, rule, texts| {
-            rule.queues = known(
-                "queue",
-                texts,
-                reading.read.site.queues.keys().map(QueueName::as_str),
-            )?;
-            Ok(())
-        },
-    )
-    .since(2)
-    .display_with(|rule| words::list(&rule.queues)),
+    RuleKey::bound("queues", "[\"main\"]", "only these queues", |rule| {
+        bind::queues(&mut rule.queues)
+    })
+    .since(2),
     RuleKey::texts(
         "agents",
         "[\"a1\"]",
@@ -333,30 +299,27 @@ fn known<'k, T: Ord + From<String>>(
 
 impl SiteReader<'_> {
     pub(super) fn scorecard(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut card = Scorecard::default();
-        fill(&[SCORECARD], self, &mut part, &mut card)?;
-        let name = part.required("name")?;
-        validate_name(&name)?;
-        let replaced = self
-            .read
-            .site
-            .quality
-            .scorecards
-            .insert(name.value.clone(), card);
-        replaced.map_or(Ok(()), |_| Err(duplicate("scorecard", &name)))
+        let card = self.read_keys(&[SCORECARD], &mut part)?;
+        let name = read_name(&mut part, "name")?;
+        insert_unique(
+            &mut self.read.site.quality.scorecards,
+            "scorecard",
+            &name,
+            card,
+        )
     }
 
     fn criteria(&mut self, card: &mut Part<'_, '_>) -> Result<Vec<Criterion>, OperatorError> {
         let mut criteria: Vec<Criterion> = Vec::new();
         for mut part in card.sections("criteria")? {
-            if criteria.len() == SCORECARD_CRITERIA {
-                let next = format!("use at most {SCORECARD_CRITERIA}");
-                return Err(value_error("too many criteria", next, part.location()));
-            }
-            let mut criterion = Criterion::default();
-            fill(&[CRITERION], self, &mut part, &mut criterion)?;
-            let name = part.required("name")?;
-            validate_name(&name)?;
+            check_limit(
+                criteria.len(),
+                SCORECARD_CRITERIA,
+                "criteria",
+                &part.location(),
+            )?;
+            let mut criterion = self.read_keys(&[CRITERION], &mut part)?;
+            let name = read_name(&mut part, "name")?;
             if criteria.iter().any(|other| other.name == name.value) {
                 return Err(duplicate("criterion", &name));
             }
@@ -382,10 +345,8 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn sampling(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut rule = SamplingRule::default();
-        fill(&[SAMPLING], self, &mut part, &mut rule)?;
-        let name = part.required("name")?;
-        validate_name(&name)?;
+        let rule = self.read_keys(&[SAMPLING], &mut part)?;
+        let name = read_name(&mut part, "name")?;
         let site = &mut self.read.site;
         if let Some(card) = site.quality.scorecards.get(&rule.scorecard)
             && let Some(queue) = rule
@@ -403,7 +364,6 @@ impl SiteReader<'_> {
                 part.location(),
             ));
         }
-        let replaced = site.quality.sampling.insert(name.value.clone(), rule);
-        replaced.map_or(Ok(()), |_| Err(duplicate("sampling rule", &name)))
+        insert_unique(&mut site.quality.sampling, "sampling rule", &name, rule)
     }
 }

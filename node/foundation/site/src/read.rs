@@ -18,13 +18,14 @@ use super::device::expand_contact;
 use super::keys::{ExtensionKey, GlobalKey, NumberKey, check, fill};
 use super::mistakes::{ErrorCollector, SiteErrors};
 pub(super) use super::naming::{
-    check_name, check_reference, duplicate, expand_names, invalid_value, normalize_number,
-    parse_value, read_label, read_name, validate_name, value_error,
+    bounded_line, check_limit, check_name, check_reference, duplicate, email_address, expand_names,
+    insert_unique, invalid_value, normalize_number, parse_value, read_label, read_name, too_many,
+    validate_name, value_error,
 };
 use super::whole::{LISTENING, digest_algorithms, domain, service_addresses};
 use super::{
-    ParsedSite, client, crm, emergency, hours, import, language, limit, mailbox, recording, say,
-    script, secure, slips, tables, users, words, workplace,
+    ParsedSite, bind, client, crm, emergency, hours, import, language, limit, mailbox, recording,
+    say, script, secure, slips, tables, users, words, workplace,
 };
 use crate::limits;
 
@@ -75,17 +76,13 @@ pub(super) const CLUSTER: &[GlobalKey] = &[
 
 pub(super) const TENANT: &[GlobalKey] = &[
     GlobalKey::manual("name", "\"demo\"", "tenant (company) name").since(1).required(),
-    GlobalKey::text(
+    GlobalKey::bound(
         "domain",
         "\"example.invalid\"",
         "SIP domain, which phones can use as their server",
-        |_, site, text| {
-            site.domain = domain(&text)?;
-            Ok(())
-        },
+        |site| bind::parsed(&mut site.domain, |text| domain(&text)),
     ).since(1)
-    .required()
-    .display_with(|site| site.domain.clone()),
+    .required(),
     GlobalKey::texts(
         "digest",
         "[\"SHA-256\", \"MD5\"]",
@@ -97,16 +94,12 @@ pub(super) const TENANT: &[GlobalKey] = &[
         },
     ).since(1)
     .display_with(|site| words::list(site.digest.iter().map(|one| one.as_str()))),
-    GlobalKey::text(
+    GlobalKey::bound(
         "timezone",
         "\"Asia/Shanghai\"",
         "IANA time zone for business hours and reports",
-        |_, site, text| {
-            site.timezone = hours::zone_named(text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|site| site.timezone.clone()),
+        |site| bind::parsed(&mut site.timezone, hours::zone_named),
+    ).since(1),
     GlobalKey::number(
         "records_days",
         "180",
@@ -223,18 +216,13 @@ super::paging::INTERCOM,
         },
     ).since(1)
     .display_with(|extension| (!extension.one_call).to_string()),
-    ExtensionKey::text(
+    ExtensionKey::bound(
         "pickup",
         "\"office\"",
         "pickup group: only its members can pick up each other's calls, with `*8`. Without a \
          group, any extension can, with `*8` and the extension number",
-        |_, extension, text| {
-            validate_name(&text)?;
-            extension.pickup = Some(text.value);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|extension| words::optional(extension.pickup.as_ref())),
+        |extension| bind::checked(&mut extension.pickup, validate_name),
+    ).since(1),
     recording::EXTENSION,
     secure::EXTENSION,
 ];
@@ -417,10 +405,10 @@ pub(super) fn read_site(
     };
     let read = reading.whole(cluster, tenant, &place);
     reading.noted.add_section_result("tenant", None, read);
-    reading.read_sections("public", public.into_iter().collect(), SiteReader::public);
+    reading.read_sections("public", public, SiteReader::public);
     reading.read_sections("network", networks, SiteReader::network);
     reading.read_sections("language", languages, SiteReader::language);
-    reading.read_sections("web", web.into_iter().collect(), SiteReader::web);
+    reading.read_sections("web", web, SiteReader::web);
     reading.read_sections("turn", turn, SiteReader::turn);
     reading.read_sections("tier", tiers, SiteReader::tier);
     let night_modes = reading.hours(hours, holidays);
@@ -459,7 +447,7 @@ pub(super) fn read_site(
     reading.read_sections("target", targets, SiteReader::kpi_target);
     reading.read_sections("canary", canaries, SiteReader::canary);
     // A range takes what the other sections leave.
-    let (ranges, numbers) = numbers
+    let (ranges, numbers): (Vec<_>, Vec<_>) = numbers
         .into_iter()
         .partition(|part| part.key_location("range").is_some());
     reading.read_sections("number", numbers, SiteReader::number);
@@ -503,17 +491,12 @@ pub(super) fn read_site(
     ]);
     let unknown = names.filter_map(Result::err);
     unknown.for_each(|fault| reading.noted.add(fault));
-    let provisioning = provisioning.into_iter().collect();
-    reading.read_sections("codes", codes.into_iter().collect(), SiteReader::codes);
+    reading.read_sections("codes", codes, SiteReader::codes);
     reading.read_sections("page", pages, SiteReader::paging_group);
     reading.resolve_night_modes(&night_modes);
     reading.read_sections("secret", secrets, SiteReader::secret);
     reading.read_sections("chat", chats, SiteReader::chat);
-    reading.read_sections(
-        "privacy",
-        privacy.into_iter().collect(),
-        SiteReader::privacy,
-    );
+    reading.read_sections("privacy", privacy, SiteReader::privacy);
     reading.read_sections("provisioning", provisioning, SiteReader::provisioning);
     reading.read_sections("phone_model", phone_models, SiteReader::phone_model);
     reading.read_sections("contact", contacts, SiteReader::shared_contact);
@@ -550,7 +533,7 @@ impl<'a> SiteReader<'a> {
     pub(super) fn read_sections<'d, 't>(
         &mut self,
         kind: &'static str,
-        parts: Vec<Part<'d, 't>>,
+        parts: impl IntoIterator<Item = Part<'d, 't>>,
         read: fn(&mut Self, Part<'d, 't>) -> Result<(), OperatorError>,
     ) {
         for part in parts {
@@ -624,8 +607,7 @@ impl<'a> SiteReader<'a> {
     }
 
     fn extension(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = ExtensionSpec::default();
-        fill(tables::EXTENSION, self, &mut part, &mut spec)?;
+        let spec = self.read_keys(tables::EXTENSION, &mut part)?;
         let mut named: Vec<(Located<String>, Option<User>)> = Vec::new();
         if let Some(range) = part.text("range")? {
             let place = || range.place.clone();
@@ -690,10 +672,12 @@ impl<'a> SiteReader<'a> {
         }
         let extension = Extension::from(name.value.as_str());
         let extensions = &mut self.read.site.extensions;
-        if extensions.len() >= limits::EXTENSIONS_MAX {
-            let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            return Err(value_error("too many extensions", next, name.place.clone()));
-        }
+        check_limit(
+            extensions.len(),
+            limits::EXTENSIONS_MAX,
+            "extensions",
+            &name.place,
+        )?;
         if extensions.insert(extension.clone(), spec).is_some() {
             return Err(duplicate("extension", name));
         }
@@ -763,10 +747,12 @@ impl<'a> SiteReader<'a> {
         if !site.emergency_here.contains(&number.value) {
             emergency::check_conflict(site, number)?;
         }
-        if site.numbers.len() >= limits::EXTENSIONS_MAX {
-            let next = format!("use at most {}", limits::EXTENSIONS_MAX);
-            return Err(value_error("too many numbers", next, number.place.clone()));
-        }
+        check_limit(
+            site.numbers.len(),
+            limits::EXTENSIONS_MAX,
+            "numbers",
+            &number.place,
+        )?;
         let extension = Extension::from(&*number.value);
         if site.extensions.contains_key(&extension) {
             return Err(duplicate("extension", number));

@@ -3,14 +3,14 @@
 use strowger_model::ids::ReportName;
 use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
 use strowger_platform::fault::OperatorError;
-use strowger_platform::mail_server;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::naming::check_reference;
 use super::read::{
-    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, email_address, insert_unique, invalid_value, read_name,
+    validate_name, value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type ReportKey = SiteKey<ReportSpec>;
@@ -48,16 +48,12 @@ pub(super) const REPORT: &[ReportKey] = &[
         "file format: `xlsx` (Excel), `csv`, or `html` for the [report with charts](../supervisors/reports.md)",
         |report| &mut report.format,
     ).since(1),
-    ReportKey::text(
+    ReportKey::bound(
         "client",
         "\"acme\"",
         "restricts the report to this client",
-        |reading, report, text| {
-            report.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|report| words::optional(report.client.as_ref())),
+        |report| bind::client(&mut report.client),
+    ).since(1),
     ReportKey::text(
         "folder",
         "\"acme\"",
@@ -80,15 +76,9 @@ pub(super) const REPORT: &[ReportKey] = &[
          set in the node file",
         |_, report, texts| {
             for text in texts {
-                if !mail_server::is_address(&text.value) {
-                    let next = "use a value such as \"boss@example.com\"";
-                    return Err(invalid_value(&text, "a valid e-mail address", next));
-                }
-                if report.email.len() >= limits::REPORT_READERS_MAX {
-                    let next = format!("use at most {}", limits::REPORT_READERS_MAX);
-                    return Err(value_error("too many recipients", next, text.place));
-                }
-                report.email.push(text.value);
+                let address = email_address(text.clone(), "boss@example.com")?;
+                check_limit(report.email.len(), limits::REPORT_READERS_MAX, "recipients", &text.place)?;
+                report.email.push(address);
             }
             Ok(())
         },
@@ -118,8 +108,7 @@ pub(super) const REPORT: &[ReportKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = ReportSpec::default();
-        fill(&[REPORT], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[REPORT], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.folder.is_none() && spec.email.is_empty() {
             let what = format!("report {} has no destination", name.value);
@@ -139,12 +128,8 @@ impl SiteReader<'_> {
             html(&part, &mut spec)?;
         }
         let reports = &mut self.read.site.reports;
-        if reports.len() >= limits::REPORTS_MAX {
-            let next = format!("use at most {}", limits::REPORTS_MAX);
-            return Err(value_error("too many reports", next, name.place));
-        }
-        let known = reports.insert(ReportName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("report", &name)))
+        check_limit(reports.len(), limits::REPORTS_MAX, "reports", &name.place)?;
+        insert_unique(reports, "report", &name, spec)
     }
 
     /// Completes the schedule of a saved report.

@@ -6,12 +6,12 @@ use strowger_model::site::{NumberSpec, RingGroupSpec, Target, find_group_loop};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{NewestKey, SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{
     Part, SiteReader, check_reference, duplicate, expand_names, normalize_number, read_name,
     value_error,
 };
-use super::words;
+use super::{bind, words};
 
 type GroupKey = SiteKey<RingGroupSpec>;
 
@@ -66,24 +66,19 @@ pub(super) const RING_GROUP: &[GroupKey] = &[
         |group| &mut group.ring_ms,
     )
     .since(1),
-    GroupKey::text(
+    GroupKey::bound(
         "otherwise",
         "\"queue:main\"",
         "no-answer destination: any number `target`. By default, the call ends",
-        |reading, group, text| {
-            group.otherwise = Some(reading.target(&text)?);
-            Ok(())
-        },
+        |group| bind::resolved(&mut group.otherwise, |reading, text| reading.target(&text)),
     )
-    .since(1)
-    .display_with(|group| words::optional(group.otherwise.as_ref())),
+    .since(1),
     super::recording::RING_GROUP,
 ];
 
 impl SiteReader<'_> {
     pub(super) fn ring_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = RingGroupSpec::default();
-        fill(&[RING_GROUP], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[RING_GROUP], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let group = GroupName::from(name.value.as_str());
         let groups = &mut self.read.site.ring_groups;
@@ -104,18 +99,7 @@ impl SiteReader<'_> {
     ) -> Result<(), OperatorError> {
         if text.value.starts_with("outside:") {
             let number = self.outside_number(text)?;
-            if self
-                .read
-                .newest_key
-                .as_ref()
-                .is_none_or(|key| key.level < 3)
-            {
-                self.read.newest_key = Some(NewestKey {
-                    name: "outside:",
-                    level: 3,
-                    place: text.place.clone(),
-                });
-            }
+            self.require_level("outside:", 3, text.place.clone());
             if group.outside.iter().any(|(_, known)| *known == number) {
                 return Err(duplicate("member", text));
             }

@@ -4,9 +4,9 @@ use strowger_model::site::{AgentSpec, NumberSpec, RingGroupSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::bind;
 use super::keys::SiteKey;
 use super::read::invalid_value;
-use super::words;
 
 /// Keeps an INVITE within one UDP datagram.
 const ALERT_INFO_BYTES: usize = 128;
@@ -15,29 +15,21 @@ const NAME_PREFIX_CHARS: usize = 24;
 
 macro_rules! alerting_keys {
     ($spec:ty, $alert_info:ident, $name_prefix:ident) => {
-        pub(super) const $alert_info: SiteKey<$spec> = SiteKey::<$spec>::text(
+        pub(super) const $alert_info: SiteKey<$spec> = SiteKey::<$spec>::bound(
             "alert_info",
             "\"<http://127.0.0.1/Bellcore-dr2>\"",
             "[distinctive ring](../operators/call-features.md#distinctive-ring): the Alert-Info header sent to phones",
-            |_, spec, text| {
-                spec.alerting.alert_info = Some(parse_alert_info(text)?);
-                Ok(())
-            },
+            |spec| bind::parsed(&mut spec.alerting.alert_info, parse_alert_info),
         )
-        .since(3)
-        .display_with(|spec| words::optional(spec.alerting.alert_info.as_ref()));
+        .since(3);
 
-        pub(super) const $name_prefix: SiteKey<$spec> = SiteKey::<$spec>::text(
+        pub(super) const $name_prefix: SiteKey<$spec> = SiteKey::<$spec>::bound(
             "name_prefix",
             "\"Sales: \"",
             "text shown before the caller's name while phones ring",
-            |_, spec, text| {
-                spec.alerting.name_prefix = Some(parse_name_prefix(text)?);
-                Ok(())
-            },
+            |spec| bind::parsed(&mut spec.alerting.name_prefix, parse_name_prefix),
         )
-        .since(3)
-        .display_with(|spec| words::optional(spec.alerting.name_prefix.as_ref()));
+        .since(3);
     };
 }
 
@@ -52,17 +44,17 @@ pub(super) const GROUP_CONFIRM: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec
 )
 .since(3);
 
-pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::text(
+pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound(
     "outside",
     "\"901715550123\"",
     "[outside number](../operators/follow-me.md#agents), rung together with any other phones",
-    |reading, agent, text| {
-        agent.outside.number = Some(reading.outside_number(&text)?);
-        Ok(())
+    |agent| {
+        bind::resolved(&mut agent.outside.number, |reading, text| {
+            reading.outside_number(&text)
+        })
     },
 )
-.since(3)
-.display_with(|agent| words::optional(agent.outside.number.as_ref()));
+.since(3);
 
 pub(super) const AGENT_CONFIRM: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::flag(
     "confirm",

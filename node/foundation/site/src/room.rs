@@ -6,9 +6,11 @@ use strowger_model::site::RoomSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, normalize_number, value_error};
-use super::{emergency, import, slips, words};
+use super::keys::SiteKey;
+use super::read::{
+    Part, SiteReader, check_limit, duplicate, invalid_value, normalize_number, value_error,
+};
+use super::{bind, emergency, import, slips, words};
 use crate::limits;
 
 type RoomKey = SiteKey<RoomSpec>;
@@ -36,17 +38,13 @@ pub(super) const ROOM: &[RoomKey] = &[
     )
     .since(1)
     .display_with(|room| words::list(&room.numbers)),
-    RoomKey::text(
+    RoomKey::bound(
         "pin",
         "\"1234\"",
         "entry PIN, 1 to 12 digits. The call is disconnected after three failed attempts",
-        |_, room, text| {
-            room.pin = Some(parse_pin(text)?);
-            Ok(())
-        },
+        |room| bind::parsed(&mut room.pin, parse_pin),
     )
-    .since(1)
-    .display_with(|room| words::optional(room.pin.as_ref())),
+    .since(1),
     RoomKey::text(
         "moderator_pin",
         "\"975310\"",
@@ -146,8 +144,7 @@ fn parse_pin(text: Located<String>) -> Result<String, OperatorError> {
 
 impl SiteReader<'_> {
     pub(super) fn room(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = RoomSpec::default();
-        fill(&[ROOM], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[ROOM], &mut part)?;
         let pin = part
             .key_location("pin")
             .or_else(|| part.key_location("moderator_pin"));
@@ -167,10 +164,12 @@ impl SiteReader<'_> {
             self.refuse_taken(&number)?;
         }
         let site = &mut self.read.site;
-        if site.rooms.len() >= limits::ROOMS_MAX {
-            let next = format!("use at most {}", limits::ROOMS_MAX);
-            return Err(value_error("too many conference rooms", next, number.place));
-        }
+        check_limit(
+            site.rooms.len(),
+            limits::ROOMS_MAX,
+            "conference rooms",
+            &number.place,
+        )?;
         site.rooms.insert(number.value, spec);
         Ok(())
     }

@@ -8,7 +8,7 @@ use strowger_model::site::RouteSpec;
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{RouteKey, fill};
+use super::keys::RouteKey;
 use super::paging::extensions;
 use super::read::{Part, SiteReader, duplicate, invalid_value, validate_name, value_error};
 use super::{limits, range, words};
@@ -54,7 +54,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
         route.prepend = text.value;
         Ok(())
     }).since(3)
-    .display_with(|route| words::optional(Some(&route.prepend).filter(|digits| !digits.is_empty()))),
+    .display_with(|route| words::non_empty(&route.prepend)),
     RouteKey::texts(
         "extensions",
         "[\"1001\"]",
@@ -84,8 +84,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn route(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = RouteSpec::default();
-        fill(&[ROUTE], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[ROUTE], &mut part)?;
         if spec.trunks.is_empty() {
             let next = "set trunk = \"NAME\" or trunks = [\"NAME\", \"NAME\"]";
             return Err(value_error(

@@ -5,9 +5,11 @@ use strowger_model::site::{ReportChart, SavedReportSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::keys::SiteKey;
+use super::read::{
+    Part, SiteReader, check_limit, duplicate, insert_unique, invalid_value, read_name, value_error,
+};
+use super::{bind, words};
 use crate::limits;
 
 /// Characters of a title or description, which every site version stores.
@@ -17,22 +19,34 @@ type SavedKey = SiteKey<SavedReportSpec>;
 
 pub(super) const SAVED_REPORT: &[SavedKey] = &[
     SavedKey::manual("name", "\"by-queue\"", "report name; the report page is sorted by it").since(3).required(),
-    SavedKey::text("title", "\"Calls by queue\"", "heading; defaults to the name", |_, report, text| {
-        report.title = caption(text)?;
-        Ok(())
-    }).since(3).display_with(|report| words::optional(Some(&report.title).filter(|text| !text.is_empty()))),
-    SavedKey::text("title_zh", "\"各技能组通话量\"", "heading in Chinese", |_, report, text| {
-        report.title_zh = caption(text)?;
-        Ok(())
-    }).since(3).display_with(|report| words::optional(Some(&report.title_zh).filter(|text| !text.is_empty()))),
-    SavedKey::text("description", "\"Finished calls.\"", "note below the table", |_, report, text| {
-        report.description = caption(text)?;
-        Ok(())
-    }).since(3).display_with(|report| words::optional(Some(&report.description).filter(|text| !text.is_empty()))),
-    SavedKey::text("description_zh", "\"已结束的通话。\"", "note in Chinese", |_, report, text| {
-        report.description_zh = caption(text)?;
-        Ok(())
-    }).since(3).display_with(|report| words::optional(Some(&report.description_zh).filter(|text| !text.is_empty()))),
+    SavedKey::bound(
+        "title",
+        "\"Calls by queue\"",
+        "heading; defaults to the name",
+        |report| bind::parsed(&mut report.title, caption),
+    ).since(3)
+    .display_with(|report| words::non_empty(&report.title)),
+    SavedKey::bound(
+        "title_zh",
+        "\"各技能组通话量\"",
+        "heading in Chinese",
+        |report| bind::parsed(&mut report.title_zh, caption),
+    ).since(3)
+    .display_with(|report| words::non_empty(&report.title_zh)),
+    SavedKey::bound(
+        "description",
+        "\"Finished calls.\"",
+        "note below the table",
+        |report| bind::parsed(&mut report.description, caption),
+    ).since(3)
+    .display_with(|report| words::non_empty(&report.description)),
+    SavedKey::bound(
+        "description_zh",
+        "\"已结束的通话。\"",
+        "note in Chinese",
+        |report| bind::parsed(&mut report.description_zh, caption),
+    ).since(3)
+    .display_with(|report| words::non_empty(&report.description_zh)),
     SavedKey::manual(
         "sql",
         "\"SELECT queue, count(*) AS calls FROM calls WHERE started_at >= :from AND started_at < :to GROUP BY 1\"",
@@ -51,27 +65,26 @@ pub(super) const SAVED_REPORT: &[SavedKey] = &[
     SavedKey::manual("series", "[\"calls\"]", "up to five columns to chart; defaults to the first numeric ones")
         .since(3)
         .display_with(|report| words::list(&report.series)),
-    SavedKey::text("client", "\"acme\"", "restricts the report to this client, and hides it from other clients", |reading, report, text| {
-        report.client = Some(reading.client_named(&text)?);
-        Ok(())
-    })
-    .since(3)
-    .display_with(|report| words::optional(report.client.as_ref())),
+    SavedKey::bound(
+        "client",
+        "\"acme\"",
+        "restricts the report to this client, and hides it from other clients",
+        |report| bind::client(&mut report.client),
+    )
+    .since(3),
 ];
 
 impl SiteReader<'_> {
     pub(super) fn saved_report(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = SavedReportSpec::default();
-        fill(&[SAVED_REPORT], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[SAVED_REPORT], &mut part)?;
         let (name, sql) = (read_name(&mut part, "name")?, part.required("sql")?);
         let reports = &mut self.read.site.saved_reports;
-        if reports.len() >= limits::REPORTS_MAX {
-            return Err(value_error(
-                "too many saved reports",
-                format!("use at most {}", limits::REPORTS_MAX),
-                name.place,
-            ));
-        }
+        check_limit(
+            reports.len(),
+            limits::REPORTS_MAX,
+            "saved reports",
+            &name.place,
+        )?;
         let columns = query::validate(&sql.value).map_err(|error| {
             let OperatorError {
                 what, place, next, ..
@@ -98,8 +111,7 @@ impl SiteReader<'_> {
             spec.series.push(series.value);
         }
         spec.sql = sql.value;
-        let known = reports.insert(name.value.as_str().into(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("saved report", &name)))
+        insert_unique(reports, "saved report", &name, spec)
     }
 }
 
@@ -122,26 +134,14 @@ fn check_series(
         ))
     } else if spec.series.contains(&series.value) {
         Err(duplicate("series", series))
-    } else if spec.series.len() == SERIES_MAX {
-        Err(value_error(
-            "too many series",
-            format!("use at most {SERIES_MAX}"),
-            &series.place,
-        ))
     } else {
-        Ok(())
+        check_limit(spec.series.len(), SERIES_MAX, "series", &series.place)
     }
 }
 
 fn caption(text: Located<String>) -> Result<String, OperatorError> {
-    if text.value.chars().count() > CAPTION_MAX {
-        return Err(value_error(
-            "the text is too long",
-            format!("use at most {CAPTION_MAX} characters"),
-            text.place,
-        ));
-    }
-    Ok(text.value.split_whitespace().collect::<Vec<_>>().join(" "))
+    let text = super::chat::limited(text, CAPTION_MAX)?;
+    Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use smart_default::SmartDefault;
 use strowger_model::call::data::FROM_CARRIER;
+use strowger_model::conversation::Medium;
 use strowger_model::ids::{AccountId, FlowName, HoursName, LookUpName, MenuName};
 use strowger_model::ivr::flow::lookup::{CALLER, placeholders};
 use strowger_model::ivr::speech::DtmfDigit;
@@ -25,12 +26,12 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::{Located, nearest};
 
 use self::values::{steps, variables_set, variables_used};
-use super::keys::{SiteKey, fill, one_of};
+use super::keys::{SiteKey, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, name_of, read_name, validate_name,
-    value_error,
+    Part, SiteReader, check_limit, check_reference, insert_unique, invalid_value, name_of,
+    read_name, validate_name, value_error,
 };
-use super::{say, secret, words};
+use super::{bind, say, secret, words};
 use crate::{limits, screen_pop_url};
 
 type MenuKey = SiteKey<MenuSpec>;
@@ -43,25 +44,16 @@ pub(super) const MENU: &[MenuKey] = &[
     MenuKey::manual("name", "\"main\"", "menu name, referenced as `menu:NAME`")
         .since(1)
         .required(),
-    MenuKey::text(
-        "play",
-        "\"hello.wav\"",
-        "menu prompt",
-        |reading, menu, text| {
-            menu.prompt = reading.prompt(&text)?;
-            Ok(())
-        },
-    )
+    MenuKey::bound("play", "\"hello.wav\"", "menu prompt", |menu| {
+        bind::resolved(&mut menu.prompt, |reading, text| reading.prompt(&text))
+    })
     .since(1)
     .display_with(|menu| say::format_play(&menu.prompt)),
-    MenuKey::text(
+    MenuKey::bound(
         "say",
         "\"For orders press 1.\"",
         "[TTS](../operators/text-to-speech.md) prompt, instead of an audio file",
-        |reading, menu, text| {
-            menu.prompt = reading.tts_prompt(&text)?;
-            Ok(())
-        },
+        |menu| bind::resolved(&mut menu.prompt, |reading, text| reading.tts_prompt(&text)),
     )
     .since(1)
     .alternative_to("play")
@@ -98,18 +90,14 @@ pub(super) const MENU: &[MenuKey] = &[
         |menu| &mut menu.tries,
     )
     .since(1),
-    MenuKey::text(
+    MenuKey::bound(
         "otherwise",
         OTHERWISE,
         "destination after the last attempt: as in `keys`, except `repeat`",
-        |reading, menu, text| {
-            menu.otherwise = reading.onward(&text)?;
-            Ok(())
-        },
+        |menu| bind::resolved(&mut menu.otherwise, |reading, text| reading.onward(&text)),
     )
     .since(1)
-    .required()
-    .display_with(|menu| menu.otherwise.to_string()),
+    .required(),
     attendant::MENU_DIRECT_DIAL,
     attendant::MENU_TIMEOUT,
     attendant::MENU_LANGUAGE,
@@ -178,32 +166,23 @@ pub(super) struct FlowStepDraft {
 
 /// The keys of a step of `steps`, beside those of [`record`].
 pub(super) const STEP: &[DraftKey] = &[
-    DraftKey::text(
+    DraftKey::bound(
         "play",
         "\"hello.wav\"",
         "plays a prompt. With `digits` or `secret`, also collects DTMF input, terminated by `#`",
-        |reading, step, text| {
-            step.prompt = Some(reading.prompt(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.prompt, |reading, text| reading.prompt(&text)),
     ).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "say",
         "\"You ordered {order:digits}.\"",
         "plays a [TTS](../operators/text-to-speech.md) prompt",
-        |reading, step, text| {
-            step.prompt = Some(reading.tts_prompt(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.prompt, |reading, text| reading.tts_prompt(&text)),
     ).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "ask",
         "\"Please enter your order number.\"",
         "TTS prompt for a step that collects input",
-        |reading, step, text| {
-            step.prompt = Some(reading.tts_prompt(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.prompt, |reading, text| reading.tts_prompt(&text)),
     ).since(1),
     DraftKey::text(
         "digits",
@@ -223,15 +202,11 @@ pub(super) const STEP: &[DraftKey] = &[
             Ok(())
         },
     ).since(3),
-    DraftKey::text(
+    DraftKey::bound(
         "into",
         "\"order\"",
         "variable that stores the digits; also saved in the CDR",
-        |_, step, text| {
-            validate_name(&text)?;
-            step.into = Some(text.value);
-            Ok(())
-        },
+        |step| bind::checked(&mut step.into, validate_name),
     ).since(1),
     DraftKey::flag(
         "secret",
@@ -266,49 +241,32 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::number("tries", "3", 1..=10, "maximum input attempts", |step| {
         &mut step.tries
     }).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "otherwise",
         OTHERWISE,
         "destination after the last attempt, a lookup timeout or a bot failure; required for these steps. \
          With `go`, the fallback of a variable target",
-        |reading, step, text| {
-            step.otherwise = Some(reading.onward(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.otherwise, |reading, text| reading.onward(&text)),
     ).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "when",
         "\"order\"",
         "variable to test: branches to `go` if it equals `is`, otherwise continues",
-        |_, step, text| {
-            step.when = Some(text.value);
-            Ok(())
-        },
+        |step| bind::verbatim(&mut step.when),
     ).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "hours",
         "\"office\"",
         "branches to `go` during these business hours, otherwise continues",
-        |reading, step, text| {
-            step.hours = Some(reading.hours_named(&text)?);
-            Ok(())
-        },
+        |step| bind::hours(&mut step.hours),
     ).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "set",
         "\"language\"",
         "variable to set to `to`",
-        |_, step, text| {
-            validate_name(&text)?;
-            step.set = Some(text.value);
-            Ok(())
-        },
+        |step| bind::checked(&mut step.set, validate_name),
     ).since(1),
-    DraftKey::text("to", "\"en\"", "value for `set`", |_, step, text| {
-        validate_name(&text)?;
-        step.to = Some(text.value);
-        Ok(())
-    }).since(1),
+    DraftKey::bound("to", "\"en\"", "value for `set`", |step| bind::checked(&mut step.to, validate_name)).since(1),
     DraftKey::text(
         "customer",
         "\"{order}\"",
@@ -342,40 +300,24 @@ pub(super) const STEP: &[DraftKey] = &[
         "queue priority of this call, added to the weight of the customer's tier",
         |step| &mut step.priority,
     ).since(2),
-    DraftKey::text(
+    DraftKey::bound(
         "sms",
         "\"support\"",
         "`[[sms]]` account that sends `text` to the caller",
-        |reading, step, text| {
-            step.sms = Some(reading.sms_named(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.sms, |reading, text| reading.sending_account(Medium::Sms, &text)),
     ).since(2),
-    DraftKey::text(
+    DraftKey::bound(
         "text",
         "\"Your order is {order}.\"",
         "text for `sms`, with variables",
-        |_, step, text| {
-            step.text = Some(super::sms::flow_text(text)?);
-            Ok(())
-        },
+        |step| bind::parsed(&mut step.text, super::sms::flow_text),
     ).since(2),
-    DraftKey::text(
+    DraftKey::bound(
         "look_up",
         "\"orders\"",
         "runs this `[[look_up]]` and stores the results as variables. Secure input is valid if \
          the lookup finds a match",
-        |reading, step, text| {
-            let known = reading.read.site.look_ups.keys();
-            check_reference(
-                "look_up",
-                &text.value,
-                &text.place,
-                known.map(LookUpName::as_str),
-            )?;
-            step.look_up = Some(LookUpName::from(text.value));
-            Ok(())
-        },
+        |step| bind::look_up(&mut step.look_up),
     ).since(1),
     DraftKey::text(
         "key",
@@ -397,14 +339,11 @@ pub(super) const STEP: &[DraftKey] = &[
     DraftKey::number("timeout_ms", "800", 100..=5_000, "lookup timeout", |step| {
         &mut step.timeout_ms
     }).since(1),
-    DraftKey::text(
+    DraftKey::bound(
         "unknown",
         "\"menu:main\"",
         "destination if the key is not found; defaults to `otherwise`",
-        |reading, step, text| {
-            step.unknown = Some(reading.onward(&text)?);
-            Ok(())
-        },
+        |step| bind::resolved(&mut step.unknown, |reading, text| reading.onward(&text)),
     ).since(1),
     DraftKey::text(
         "bot",
@@ -741,32 +680,27 @@ pub(super) fn declared_scripts(
 impl SiteReader<'_> {
     pub(super) fn menu(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let name = read_name(&mut part, "name")?;
-        let mut spec = MenuSpec::default();
-        fill(&[MENU], self, &mut part, &mut spec)?;
-        self.refuse_too_many(&name)?;
-        let menus = &mut self.read.site.menus;
-        let known = menus.insert(MenuName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("menu", &name)))
+        let spec = self.read_keys(&[MENU], &mut part)?;
+        self.check_script_limit(&name)?;
+        insert_unique(&mut self.read.site.menus, "menu", &name, spec)
     }
 
     pub(super) fn flow(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let name = read_name(&mut part, "name")?;
-        let mut spec = FlowSpec::default();
-        fill(&[FLOW], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[FLOW], &mut part)?;
         attendant::check_direct_dial(&spec, &part)?;
-        self.refuse_too_many(&name)?;
-        let flows = &mut self.read.site.flows;
-        let known = flows.insert(FlowName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("flow", &name)))
+        self.check_script_limit(&name)?;
+        insert_unique(&mut self.read.site.flows, "flow", &name, spec)
     }
 
-    fn refuse_too_many(&self, name: &Located<String>) -> Result<(), OperatorError> {
-        if self.read.site.scripts().count() < limits::SCRIPTS_MAX {
-            return Ok(());
-        }
-        let next = format!("use at most {}", limits::SCRIPTS_MAX);
-        let fault = OperatorError::new(code::SITE_VALUE, "too many IVR menus and flows", next);
-        Err(fault.at(name.place.clone()))
+    fn check_script_limit(&self, name: &Located<String>) -> Result<(), OperatorError> {
+        let count = self.read.site.scripts().count();
+        check_limit(
+            count,
+            limits::SCRIPTS_MAX,
+            "IVR menus and flows",
+            &name.place,
+        )
     }
 
     fn prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
@@ -853,8 +787,7 @@ impl SiteReader<'_> {
     }
 
     fn flow_step(&mut self, mut part: Part<'_, '_>) -> Result<FlowStep, OperatorError> {
-        let mut draft = FlowStepDraft::default();
-        fill(&[STEP, record::KEYS], self, &mut part, &mut draft)?;
+        let draft = self.read_keys(&[STEP, record::KEYS], &mut part)?;
         check_kind(&part)?;
         if let Some(text) = draft.go_variable {
             if draft.when.is_some() || draft.hours.is_some() {

@@ -7,15 +7,15 @@ use strowger_model::limits::SECRET_CHECK_MS;
 use strowger_model::site::{
     DigitRule, LookupSource, SecureDtmfCheck, SecureDtmfLookup, SecureDtmfSpec, Site,
 };
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
 };
 use super::script::parse_digit_range;
-use super::{codes, look_up, words};
+use super::{bind, codes, look_up, words};
 use crate::limits;
 
 type SecretKey = SiteKey<SecureDtmfSpec>;
@@ -91,7 +91,7 @@ pub(super) const SECRET: &[SecretKey] = &[
         "\"orders\"",
         "`[[look_up]]` that validates the digits: they are valid if it finds a match",
         |reading, spec, text| {
-            let look_up = known_place(reading, &text)?;
+            let look_up = reading.look_up_named(&text)?;
             spec.check.look_up = Some(SecureDtmfLookup {
                 look_up,
                 key: USUAL_KEY.to_owned(),
@@ -143,29 +143,15 @@ pub(super) const SECRET: &[SecretKey] = &[
         &mut spec.tries
     })
     .since(1),
-    SecretKey::text(
+    SecretKey::bound(
         "code",
         "\"*5\"",
         "in-call feature code that starts the capture; dial it again to cancel",
-        |_, spec, text| {
-            spec.code = codes::parse_code(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.code, codes::parse_code),
     )
     .since(1)
-    .display_with(|spec| words::optional(Some(&spec.code).filter(|code| !code.is_empty()))),
+    .display_with(|spec| words::non_empty(&spec.code)),
 ];
-
-/// The `[[look_up]]` that a text names.
-fn known_place(
-    reading: &SiteReader<'_>,
-    text: &Located<String>,
-) -> Result<LookUpName, OperatorError> {
-    let known = reading.read.site.look_ups.keys();
-    let known = known.map(LookUpName::as_str);
-    check_reference("look_up", &text.value, &text.place, known)?;
-    Ok(LookUpName::from(text.value.as_str()))
-}
 
 /// Checks a key in which the digits stand, and perhaps some of these values.
 fn check_key(text: &Located<String>, values: &[&str]) -> Result<(), OperatorError> {
@@ -225,8 +211,11 @@ impl StepCheck {
         let has_digits = placeholders(&key).any(|name| name == Some(DIGITS));
         if !has_digits {
             let what = "the lookup key does not include the secure input";
-            let fault = OperatorError::new(code::SITE_VALUE, what, "include {digits} in the key");
-            return Err(fault.at(part.location_of("key")));
+            return Err(value_error(
+                what,
+                "include {digits} in the key",
+                part.location_of("key"),
+            ));
         }
         let check = SecureDtmfCheck {
             least: self.digits.0,
@@ -305,20 +294,19 @@ pub(super) fn require_secure_lookup(
 
 impl SiteReader<'_> {
     pub(super) fn secret(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = SecureDtmfSpec::default();
-        fill(&[SECRET], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[SECRET], &mut part)?;
         let name = read_name(&mut part, "name")?;
         is_checked(&spec.check, &part)?;
         require_secure_lookup(&self.read.site, &spec.check, &part)?;
         self.refuse_code_twice(&spec.code, &part)?;
         let secrets = &mut self.read.site.workplace.secrets;
-        if secrets.len() >= limits::SECRETS_MAX {
-            let next = format!("use at most {}", limits::SECRETS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many [[secret]] sections", next);
-            return Err(fault.at(name.place));
-        }
-        let known = secrets.insert(name.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("secret", &name)))
+        check_limit(
+            secrets.len(),
+            limits::SECRETS_MAX,
+            "[[secret]] sections",
+            &name.place,
+        )?;
+        insert_unique(secrets, "secret", &name, spec)
     }
 
     /// Refuses a code that cannot be told from another one that phones dial in a talk.

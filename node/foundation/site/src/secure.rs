@@ -4,15 +4,14 @@
 use std::net::Ipv6Addr;
 
 use strowger_model::site::{EncryptionPolicy, TrunkSpec};
-use strowger_platform::fault::{OperatorError, code};
+use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 use strowger_sip::message::Uri;
 use strowger_sip::transport::Protocol;
 
 use super::keys::{ExtensionKey, GlobalKey, TrunkKey, one_of};
-use super::look_up::{ca_fingerprint, certificates};
 use super::read::{Part, invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 pub(super) const EXTENSION: ExtensionKey = ExtensionKey::text(
@@ -41,16 +40,12 @@ pub(super) const TRUNK: &[TrunkKey] = &[
          `off`: plain RTP. Signalling uses TLS for destinations with `sips:` or `;transport=tls`",
         |trunk| &mut trunk.secure,
     ).since(1),
-    TrunkKey::text(
+    TrunkKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "server or CA certificates (PEM) that verify the peer over TLS, replacing the default trust store",
-        |reading, trunk, path| {
-            trunk.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|trunk| ca_fingerprint(trunk.authorities.as_ref())),
+        |trunk| bind::ca_file(&mut trunk.authorities),
+    ).since(1),
     TrunkKey::flag(
         "shows_certificate",
         "false",
@@ -66,8 +61,7 @@ pub(super) const ORIGINS: GlobalKey = GlobalKey::texts(
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
             let next = format!("list at most {}", limits::ORIGINS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many web origins", next);
-            return Err(fault.at(text.place.clone()));
+            return Err(value_error("too many web origins", next, &text.place));
         }
         for text in texts {
             if !is_host(&text.value) {
@@ -89,8 +83,7 @@ pub(super) const EMBED_ORIGINS: GlobalKey = GlobalKey::texts(
     |_, site, texts| {
         if let Some(text) = texts.get(limits::ORIGINS_MAX) {
             let next = format!("list at most {}", limits::ORIGINS_MAX);
-            let fault = OperatorError::new(code::SITE_VALUE, "too many web origins", next);
-            return Err(fault.at(text.place.clone()));
+            return Err(value_error("too many web origins", next, &text.place));
         }
         site.embed_origins = texts.iter().map(embed_origin).collect::<Result<_, _>>()?;
         Ok(())
@@ -150,9 +143,11 @@ pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), O
     if spec.shows_certificate && !(has_host && spec.secure == EncryptionPolicy::Required) {
         let what = "`shows_certificate` requires a host to verify the certificate against, and mandatory encryption";
         let next = "also set destinations = [\"sips:HOST\"] and secure = \"required\"";
-        let place = part.key_location("shows_certificate");
-        let fault = OperatorError::new(code::SITE_VALUE, what, next);
-        return Err(fault.at(place.unwrap_or_else(|| part.location())));
+        return Err(value_error(
+            what,
+            next,
+            part.location_of("shows_certificate"),
+        ));
     }
     if spec.secure != EncryptionPolicy::Required {
         return Ok(());

@@ -2,7 +2,6 @@
 
 use axum::http::Uri;
 use strowger_model::conversation::Medium;
-use strowger_model::ids::AccountId;
 use strowger_model::ivr::flow::lookup::placeholders;
 use strowger_model::limits::SMS_CHARACTERS;
 use strowger_model::site::{AccountSpec, SmsProtocol, SmsSpec};
@@ -12,10 +11,9 @@ use strowger_platform::toml_reader::Located;
 use super::account::AccountKey;
 use super::credential::single_line;
 use super::keys::one_of;
-use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader, check_reference, invalid_value, value_error};
+use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::{check_url, rejection_reason};
-use super::words;
+use super::{bind, words};
 
 /// So many keys at the end of [`SMS`] apply only to HTTP gateways.
 pub(super) const GATEWAY_KEYS: usize = 4;
@@ -34,33 +32,25 @@ pub(super) const SMS: &[AccountKey] = &[
         "`smpp://` or `smpps://` (TLS) address, or the gateway's URL; optional for `twilio`",
     ).since(2)
     .display_with(|spec| spec.endpoint.clone()),
-    AccountKey::text(
+    AccountKey::bound(
         "user",
         "\"pbx\"",
         "SMPP system ID, Twilio account SID, or gateway user",
-        |_, spec, text| {
-            spec.sms.user = single_line(text)?;
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| spec.sms.user.clone()),
+        |spec| bind::parsed(&mut spec.sms.user, single_line),
+    ).since(2),
     AccountKey::manual(
         "password_file",
         "\"shop.secret\"",
         "file containing only the password or auth token; stored encrypted",
     ).since(2)
     .required(),
-    AccountKey::text(
+    AccountKey::bound(
         "from",
         "\"+493055540\"",
         "sender: an E.164 number, a short code, or a name of up to 11 characters",
-        |_, spec, text| {
-            spec.sms.from = sender(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.sms.from, sender),
     ).since(2)
-    .required()
-    .display_with(|spec| spec.sms.from.clone()),
+    .required(),
     AccountKey::number(
         "per_second",
         "10",
@@ -68,49 +58,30 @@ pub(super) const SMS: &[AccountKey] = &[
         "rate limit for outbound parts",
         |spec| &mut spec.sms.per_second,
     ).since(2),
-    AccountKey::texts(
+    AccountKey::bound(
         "destinations",
         "[\"+49\"]",
         "prefixes that recipients must have; all by default",
-        |_, spec, texts| {
-            spec.sms.destinations = texts.into_iter().map(prefix).collect::<Result<_, _>>()?;
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::list(&spec.sms.destinations)),
-    AccountKey::texts(
+        |spec| bind::list(&mut spec.sms.destinations, |_, text| prefix(text)),
+    ).since(2),
+    AccountKey::bound(
         "stop_words",
         "[\"STOP\"]",
         "texts that add their sender to the DNC list",
-        |_, spec, texts| {
-            spec.sms.stop_words = texts
-                .into_iter()
-                .map(single_line)
-                .collect::<Result<_, _>>()?;
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| words::list(&spec.sms.stop_words)),
-    AccountKey::text(
+        |spec| bind::list(&mut spec.sms.stop_words, |_, text| single_line(text)),
+    ).since(2),
+    AccountKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, spec, path| {
-            spec.sms.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| ca_fingerprint(spec.sms.authorities.as_ref())),
-    AccountKey::text(
+        |spec| bind::ca_file(&mut spec.sms.authorities),
+    ).since(2),
+    AccountKey::bound(
         "system_type",
         "\"CP\"",
         "SMPP: `system_type` of the bind",
-        |_, spec, text| {
-            spec.sms.system_type = single_line(text)?;
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| spec.sms.system_type.clone()),
+        |spec| bind::parsed(&mut spec.sms.system_type, single_line),
+    ).since(2),
     AccountKey::enumeration(
         "alphabet",
         "\"gsm\"",
@@ -140,16 +111,12 @@ pub(super) const SMS: &[AccountKey] = &[
         "gateways: whether `url` may use a private address, and `http:`",
         |spec| &mut spec.sms.inside,
     ).since(2),
-    AccountKey::text(
+    AccountKey::bound(
         "request",
         "\"to={to}&text={text}\"",
         "`http`: template of a JSON body, a form, or a query starting with `?`",
-        |_, spec, text| {
-            spec.sms.request = template(text)?;
-            Ok(())
-        },
-    ).since(2)
-    .display_with(|spec| spec.sms.request.clone()),
+        |spec| bind::parsed(&mut spec.sms.request, template),
+    ).since(2),
     AccountKey::custom(
         "fields",
         "{from = \"msisdn\"}",
@@ -318,16 +285,5 @@ impl SiteReader<'_> {
         self.account_secret(&id, &mut spec, &part.required("password_file")?)?;
         self.read.site.accounts.insert(id, spec);
         Ok(())
-    }
-
-    pub(super) fn sms_named(&self, name: &Located<String>) -> Result<AccountId, OperatorError> {
-        let known = self
-            .read
-            .site
-            .accounts
-            .keys()
-            .filter(|id| id.medium() == Medium::Sms);
-        check_reference("sms", &name.value, &name.place, known.map(AccountId::name))?;
-        Ok(AccountId::new(Medium::Sms, &name.value))
     }
 }

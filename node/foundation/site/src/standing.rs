@@ -8,12 +8,13 @@ use strowger_model::site::{SegmentSpec, Site, TierSpec, ValueForm, ValueSpec};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::kinds::{display_text, identifier, title};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_limit, check_reference, duplicate, insert_unique, invalid_value,
+    read_name, value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type TierKey = SiteKey<Tier>;
@@ -71,17 +72,13 @@ pub(super) const VALUE: &[ValueKey] = &[
     )
     .since(1)
     .required(),
-    ValueKey::text(
+    ValueKey::bound(
         "title",
         "\"Spent in three years\"",
         "display title; defaults to the name",
-        |_, value, text| {
-            value.title = title(text)?;
-            Ok(())
-        },
+        |value| bind::parsed(&mut value.title, title),
     )
-    .since(1)
-    .display_with(|value| value.title.clone()),
+    .since(1),
     ValueKey::text(
         "formula",
         "'sum(purchase.price, age < 3 years)'",
@@ -97,18 +94,18 @@ pub(super) const VALUE: &[ValueKey] = &[
     .since(1)
     .required()
     .display_with(|value| value.formula.text().to_owned()),
-    ValueKey::text(
+    ValueKey::bound(
         "example",
         "\"898 after purchases for 499 and for 399\"",
         "worked example that explains the value to users",
-        |_, value, text| {
-            value.example = display_text(text, "an example", limits::OFFER_LETTERS_MAX)?;
-            Ok(())
+        |value| {
+            bind::parsed(&mut value.example, |text| {
+                display_text(text, "an example", limits::OFFER_LETTERS_MAX)
+            })
         },
     )
     .since(1)
-    .required()
-    .display_with(|value| value.example.clone()),
+    .required(),
 ];
 
 pub(super) const SEGMENT: &[SegmentKey] = &[
@@ -118,16 +115,12 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         "name used in commands and formulas: letters, digits and `_`",
     ).since(1)
     .required(),
-    SegmentKey::text(
+    SegmentKey::bound(
         "title",
         "\"Regular customers\"",
         "display title; defaults to the name",
-        |_, segment, text| {
-            segment.title = title(text)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|segment| segment.title.clone()),
+        |segment| bind::parsed(&mut segment.title, title),
+    ).since(1),
     SegmentKey::text(
         "when",
         "'region == \"north\" and frequency >= 2'",
@@ -181,30 +174,19 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
         },
     ).since(1)
     .display_with(|segment| words::optional(segment.tier.as_ref())),
-    SegmentKey::text(
+    SegmentKey::bound(
         "offer",
         "\"Offer the warranty for five years\"",
         "one-line sales offer or handling note in the screen pop. The first matching segment with an offer wins",
-        |_, segment, text| {
-            segment.offer = display_text(text, "an offer", limits::OFFER_LETTERS_MAX)?;
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|segment| segment.offer.clone()),
-    SegmentKey::text(
+        |segment| bind::parsed(&mut segment.offer, |text| display_text(text, "an offer", limits::OFFER_LETTERS_MAX)),
+    ).since(1),
+    SegmentKey::bound(
         "script",
         "\"order\"",
         "agent script (`[[script]]`) shown with the offer; overrides the queue's",
-        |reading, segment, text| {
-            let known = reading.read.site.workplace.guides.keys();
-            let known = known.map(String::as_str);
-            check_reference("script", &text.value, &text.place, known)?;
-            segment.guide = Some(text.value);
-            Ok(())
-        },
+        |segment| bind::agent_script(&mut segment.guide),
     ).since(1)
-    .requires("offer")
-    .display_with(|segment| words::optional(segment.guide.as_ref())),
+    .requires("offer"),
 ];
 
 /// A fault in the formula that stands at `key`.
@@ -234,15 +216,6 @@ fn form(
     })
 }
 
-/// Refuses more of a kind than a site may have.
-fn few(count: usize, most: usize, what: &str, name: &Located<String>) -> Result<(), OperatorError> {
-    if count < most {
-        return Ok(());
-    }
-    let next = format!("use at most {most}");
-    Err(value_error(format!("too many {what}"), next, &name.place))
-}
-
 impl SiteReader<'_> {
     /// Reads the formula at `key`. All faults in it are noted, and the first one is returned.
     pub(super) fn formula(
@@ -265,21 +238,18 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn tier(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut tier = Tier::default();
-        fill(&[TIER], self, &mut part, &mut tier)?;
+        let tier = self.read_keys(&[TIER], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let site = &mut self.read.site;
         if tier.spec != TierSpec::default() {
             let tiers = &mut site.standing.tiers;
             tiers.insert(name.value.clone(), tier.spec);
         }
-        let known = site.tiers.insert(name.value.clone(), tier.weight);
-        known.map_or(Ok(()), |_| Err(duplicate("tier", &name)))
+        insert_unique(&mut site.tiers, "tier", &name, tier.weight)
     }
 
     pub(super) fn customer_value(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut value = ValueSpec::default();
-        fill(&[VALUE], self, &mut part, &mut value)?;
+        let mut value = self.read_keys(&[VALUE], &mut part)?;
         let name = identifier(&mut part)?;
         let site = &mut self.read.site;
         let values = &site.standing.values;
@@ -291,7 +261,12 @@ impl SiteReader<'_> {
             let wanted = "allowed as a value name: it conflicts with a customer field";
             return Err(invalid_value(&name, wanted, "use another name"));
         }
-        few(values.len(), limits::CUSTOMER_VALUES_MAX, "values", &name)?;
+        check_limit(
+            values.len(),
+            limits::CUSTOMER_VALUES_MAX,
+            "values",
+            &name.place,
+        )?;
         if value.title.is_empty() {
             value.title.clone_from(&name.value);
         }
@@ -301,18 +276,17 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn customer_segment(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut segment = SegmentSpec::default();
-        fill(&[SEGMENT], self, &mut part, &mut segment)?;
+        let mut segment = self.read_keys(&[SEGMENT], &mut part)?;
         let name = identifier(&mut part)?;
         let segments = &mut self.read.site.standing.segments;
         if segments.iter().any(|known| known.name == name.value) {
             return Err(duplicate("segment", &name));
         }
-        few(
+        check_limit(
             segments.len(),
             limits::CUSTOMER_SEGMENTS_MAX,
             "segments",
-            &name,
+            &name.place,
         )?;
         if segment.title.is_empty() {
             segment.title.clone_from(&name.value);

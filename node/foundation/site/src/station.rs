@@ -4,11 +4,11 @@ use strowger_model::crm::case::appointment::StationSpec;
 use strowger_model::limits::DAY_MS;
 use strowger_platform::fault::OperatorError;
 
+use super::bind;
 use super::cases::term;
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::kinds::title;
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name};
-use super::words;
+use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name};
 
 type StationKey = SiteKey<StationSpec>;
 
@@ -23,29 +23,21 @@ pub(super) const STATION: &[StationKey] = &[
     )
     .since(3)
     .required(),
-    StationKey::text(
+    StationKey::bound(
         "title",
         "\"North workshop\"",
         "display title; defaults to the name",
-        |_, station, text| {
-            station.title = title(text)?;
-            Ok(())
-        },
+        |station| bind::parsed(&mut station.title, title),
     )
-    .since(3)
-    .display_with(|station| station.title.clone()),
-    StationKey::text(
+    .since(3),
+    StationKey::bound(
         "hours",
         "\"office\"",
         "business hours to divide into slots, with their time zone and holidays",
-        |reading, station, text| {
-            station.hours = reading.hours_named(&text)?;
-            Ok(())
-        },
+        |station| bind::hours(&mut station.hours),
     )
     .since(3)
-    .required()
-    .display_with(|station| station.hours.to_string()),
+    .required(),
     StationKey::text(
         "slot",
         "\"30 minutes\"",
@@ -80,66 +72,43 @@ pub(super) const STATION: &[StationKey] = &[
         |station| &mut station.horizon_days,
     )
     .since(3),
-    StationKey::text(
+    StationKey::bound(
         "notice",
         "\"2 hours\"",
         "minimum time between a booking and its slot",
-        |_, station, text| {
-            station.notice = Some(term(&text)?);
-            Ok(())
-        },
+        |station| bind::parsed(&mut station.notice, |text| term(&text)),
     )
-    .since(3)
-    .display_with(|station| words::optional(station.notice)),
-    StationKey::text(
+    .since(3),
+    StationKey::bound(
         "remind",
         "\"1 day\"",
         "how long before the slot the reminder is due",
-        |_, station, text| {
-            station.remind = Some(term(&text)?);
-            Ok(())
-        },
+        |station| bind::parsed(&mut station.remind, |text| term(&text)),
     )
-    .since(3)
-    .display_with(|station| words::optional(station.remind)),
-    StationKey::text(
+    .since(3),
+    StationKey::bound(
         "no_show_after",
         "\"4 hours\"",
         "time after the slot until an appointment without an outcome is a no-show",
-        |_, station, text| {
-            station.no_show_after = Some(term(&text)?);
-            Ok(())
-        },
+        |station| bind::parsed(&mut station.no_show_after, |text| term(&text)),
     )
-    .since(3)
-    .display_with(|station| words::optional(station.no_show_after)),
-    StationKey::text(
+    .since(3),
+    StationKey::bound(
         "client",
         "\"acme\"",
         "take only this client's cases",
-        |reading, station, text| {
-            station.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
+        |station| bind::client(&mut station.client),
     )
-    .since(3)
-    .display_with(|station| words::optional(station.client.as_ref())),
+    .since(3),
 ];
 
 impl SiteReader<'_> {
     pub(super) fn service_station(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = StationSpec::default();
-        fill(&[STATION], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[STATION], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if spec.title.is_empty() {
             spec.title.clone_from(&name.value);
         }
-        let known = self
-            .read
-            .site
-            .records
-            .stations
-            .insert(name.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("station", &name)))
+        insert_unique(&mut self.read.site.records.stations, "station", &name, spec)
     }
 }

@@ -10,12 +10,13 @@ use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
-use super::keys::{SiteKey, fill};
-use super::look_up::{ca_fingerprint, certificates, is_cleartext};
+use super::keys::SiteKey;
+use super::look_up::is_cleartext;
 use super::read::{
-    Part, SiteReader, duplicate, invalid_value, read_name, validate_name, value_error,
+    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, validate_name,
+    value_error,
 };
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 type StreamKey = SiteKey<StreamSpec>;
@@ -27,36 +28,33 @@ const SERVER: &[StreamKey] = &[
     StreamKey::manual("name", "\"assistant\"", "unique name")
         .since(2)
         .required(),
-    StreamKey::text(
+    StreamKey::bound(
         "url",
         "\"wss://voice.example/ws\"",
         "`ws` or `wss` URL of the server",
-        |_, spec, text| {
-            spec.url = websocket_url(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.url, websocket_url),
     )
     .since(2)
-    .required()
-    .display_with(|spec| spec.url.clone()),
-    StreamKey::text(
+    .required(),
+    StreamKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, spec, path| {
-            spec.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
+        |spec| bind::ca_file(&mut spec.authorities),
     )
-    .since(2)
-    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+    .since(2),
     StreamKey::custom(
         "parameters",
         "{language = \"en\"}",
         "fixed `customParameters` of the `start` message",
         |_, spec, part| {
             for (name, text) in part.named_texts("parameters")? {
-                check_room(spec.parameters.len(), limits::STREAM_VARIABLES_MAX, &name)?;
+                check_limit(
+                    spec.parameters.len(),
+                    limits::STREAM_VARIABLES_MAX,
+                    "entries",
+                    &name.place,
+                )?;
                 spec.parameters
                     .insert(single_line(name)?, single_line(text)?);
             }
@@ -89,7 +87,12 @@ const SESSION: &[StreamKey] = &[
         |_, spec, texts| {
             for text in texts {
                 validate_name(&text)?;
-                check_room(spec.fields.len(), limits::STREAM_VARIABLES_MAX, &text)?;
+                check_limit(
+                    spec.fields.len(),
+                    limits::STREAM_VARIABLES_MAX,
+                    "entries",
+                    &text.place,
+                )?;
                 if text.value == CALLER || FROM_CARRIER.contains(&text.value.as_str()) {
                     return Err(invalid_value(
                         &text,
@@ -126,20 +129,13 @@ const SESSION: &[StreamKey] = &[
     .since(2),
 ];
 
-const CALLS: &[StreamKey] = &[StreamKey::texts(
+const CALLS: &[StreamKey] = &[StreamKey::bound(
     "queues",
     "[\"main\"]",
     "queues whose recorded calls are streamed; all recorded calls by default",
-    |reading, spec, texts| {
-        for text in texts {
-            spec.queues
-                .insert(reading.queue_named(&text.value, &text.place)?);
-        }
-        Ok(())
-    },
+    |spec| bind::queues(&mut spec.queues),
 )
-.since(2)
-.display_with(|spec| words::list(&spec.queues))];
+.since(2)];
 
 /// Bots and streams that get no audio, or get it unencrypted.
 pub(super) fn warnings(site: &Site) -> Vec<String> {
@@ -196,17 +192,6 @@ fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
     ))
 }
 
-fn check_room(count: usize, max: usize, name: &Located<String>) -> Result<(), OperatorError> {
-    if count < max {
-        return Ok(());
-    }
-    Err(value_error(
-        "too many entries",
-        format!("use at most {max}"),
-        &name.place,
-    ))
-}
-
 fn insert(
     all: &mut BTreeMap<String, StreamSpec>,
     kind: &str,
@@ -224,21 +209,18 @@ fn insert(
             place,
         ));
     }
-    check_room(all.len(), limits::STREAMS_MAX, &name)?;
-    all.insert(name.value.clone(), spec)
-        .map_or(Ok(()), |_| Err(duplicate(kind, &name)))
+    check_limit(all.len(), limits::STREAMS_MAX, "entries", &name.place)?;
+    insert_unique(all, kind, &name, spec)
 }
 
 impl SiteReader<'_> {
     pub(super) fn bot(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = StreamSpec::default();
-        fill(BOT, self, &mut part, &mut spec)?;
+        let spec = self.read_keys(BOT, &mut part)?;
         insert(&mut self.read.site.bots, "bot", spec, part)
     }
 
     pub(super) fn stream(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = StreamSpec::default();
-        fill(STREAM, self, &mut part, &mut spec)?;
+        let spec = self.read_keys(STREAM, &mut part)?;
         // Removing the last queue must not widen a stream to all calls.
         if let Some(place) = part
             .key_location("queues")

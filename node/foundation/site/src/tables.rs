@@ -1,10 +1,13 @@
 //! Sections whose keys stand in several tables, because these are about different things. The reader, the list
 //! of changes and the reference take them from here.
 
-use strowger_model::site::ClientSpec;
+use strowger_model::site::{CampaignSpec, ClientSpec};
 
 use super::keys::{ExtensionKey, GlobalKey, QueueKey, SiteKey, TrunkKey};
-use super::{carrier, carrier_cost, centre, client, limit, price, read, secure, treatment, trunk};
+use super::{
+    campaign, campaign_content, carrier, carrier_cost, centre, client, dialer, limit, price, read,
+    secure, treatment, trunk,
+};
 
 pub(super) const TENANT: &[&[GlobalKey]] = &[read::TENANT, limit::TENANT, price::TENANT];
 
@@ -12,6 +15,11 @@ pub(super) const EXTENSION: &[&[ExtensionKey]] = &[read::EXTENSION, limit::EXTEN
 
 pub(super) const QUEUE: &[&[QueueKey]] = &[centre::QUEUE, treatment::TREATMENT];
 
+pub(super) const CAMPAIGN: &[&[SiteKey<CampaignSpec>]] = &[
+    campaign::CAMPAIGN,
+    dialer::DIALER,
+    campaign_content::CONTENT,
+];
 pub(super) const CLIENT: &[&[SiteKey<ClientSpec>]] =
     &[client::CLIENT, price::CLIENT, limit::CLIENT];
 

@@ -3,9 +3,9 @@
 use strowger_model::site::ScenarioSpec;
 use strowger_platform::fault::OperatorError;
 
-use super::keys::{SiteKey, fill};
-use super::read::{Part, SiteReader, duplicate, read_name, value_error};
-use super::words;
+use super::keys::SiteKey;
+use super::read::{Part, SiteReader, insert_unique, read_name, value_error};
+use super::{bind, words};
 
 /// More turns would not fit into the maximum duration of a training call.
 const TURNS_MAX: usize = 100;
@@ -47,18 +47,14 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
         |spec| &mut spec.reply_ms,
     )
     .since(2),
-    ScenarioKey::text(
+    ScenarioKey::bound(
         "scorecard",
         "\"service\"",
         "scorecard of the review",
-        |reading, spec, text| {
-            spec.scorecard = Some(reading.scorecard_named(&text)?);
-            Ok(())
-        },
+        |spec| bind::scorecard(&mut spec.scorecard),
     )
     .since(2)
-    .required()
-    .display_with(|spec| words::optional(spec.scorecard.as_ref())),
+    .required(),
 ];
 
 impl SiteReader<'_> {
@@ -67,8 +63,7 @@ impl SiteReader<'_> {
         &mut self,
         mut part: Part<'_, '_>,
     ) -> Result<(), OperatorError> {
-        let mut spec = ScenarioSpec::default();
-        fill(&[TRAINING], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[TRAINING], &mut part)?;
         let name = read_name(&mut part, "name")?;
         if !(1..=TURNS_MAX).contains(&spec.turns.len()) {
             let what = format!(
@@ -82,7 +77,11 @@ impl SiteReader<'_> {
                 name.place,
             ));
         }
-        let known = self.read.site.training.insert(name.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("training scenario", &name)))
+        insert_unique(
+            &mut self.read.site.training,
+            "training scenario",
+            &name,
+            spec,
+        )
     }
 }

@@ -1,20 +1,16 @@
 //! `[[transcription]]` and `[[keyword]]`: speech-to-text endpoints, and the phrases that send a call to review.
 
-use std::collections::BTreeSet;
-
-use strowger_model::ids::QueueName;
 use strowger_model::site::{KeywordSpec, TranscriptionSpec};
 use strowger_model::transcript::Speaker;
 use strowger_model::transcript::text::Phrase;
 use strowger_platform::fault::OperatorError;
-use strowger_platform::toml_reader::Located;
 
 use super::credential::single_line;
-use super::keys::{SiteKey, fill, one_of};
-use super::look_up::{ca_fingerprint, certificates, is_cleartext};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
+use super::keys::{SiteKey, one_of};
+use super::look_up::is_cleartext;
+use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use super::webhook::{check_url, rejection_reason};
-use super::words;
+use super::{bind, words};
 
 /// Each phrase of a rule costs one pass over each transcript.
 const PHRASES_MAX: usize = 200;
@@ -44,17 +40,13 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     .since(2)
     .required()
     .display_with(|spec| spec.url.clone()),
-    EndpointKey::text(
+    EndpointKey::bound(
         "model",
         "\"whisper-large-v3\"",
         "model name; `whisper-1` by default",
-        |_, spec, text| {
-            spec.model = single_line(text)?;
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.model, single_line),
     )
-    .since(2)
-    .display_with(|spec| spec.model.clone()),
+    .since(2),
     EndpointKey::text(
         "language",
         "\"en\"",
@@ -75,28 +67,20 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
     )
     .since(2)
     .display_with(|spec| words::optional(spec.language.as_ref())),
-    EndpointKey::text(
+    EndpointKey::bound(
         "prompt",
         "\"Acme, SEPA\"",
         "vocabulary and spelling hint for the engine",
-        |_, spec, text| {
-            spec.prompt = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.prompt, single_line),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.prompt.as_ref())),
-    EndpointKey::texts(
+    .since(2),
+    EndpointKey::bound(
         "queues",
         "[\"main\"]",
         "queues whose calls it transcribes; by default, all remaining recorded calls",
-        |reading, spec, texts| {
-            spec.queues = queues(reading, &texts)?;
-            Ok(())
-        },
+        |spec| bind::queues(&mut spec.queues),
     )
-    .since(2)
-    .display_with(|spec| words::list(&spec.queues)),
+    .since(2),
     EndpointKey::number(
         "mask_digits",
         "12",
@@ -123,17 +107,13 @@ pub(super) const TRANSCRIPTION: &[EndpointKey] = &[
         |spec| &mut spec.inside,
     )
     .since(2),
-    EndpointKey::text(
+    EndpointKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, spec, text| {
-            spec.authorities = Some(certificates(&text, reading.attachment(&text)?)?);
-            Ok(())
-        },
+        |spec| bind::ca_file(&mut spec.authorities),
     )
-    .since(2)
-    .display_with(|spec| ca_fingerprint(spec.authorities.as_ref())),
+    .since(2),
 ];
 
 pub(super) const KEYWORD: &[KeywordKey] = &[
@@ -172,45 +152,26 @@ pub(super) const KEYWORD: &[KeywordKey] = &[
     )
     .since(2)
     .display_with(|spec| words::optional(spec.speaker.map(Speaker::as_str))),
-    KeywordKey::texts(
+    KeywordKey::bound(
         "queues",
         "[\"main\"]",
         "queues that it applies to; by default, all calls",
-        |reading, spec, texts| {
-            spec.queues = queues(reading, &texts)?;
-            Ok(())
-        },
+        |spec| bind::queues(&mut spec.queues),
     )
-    .since(2)
-    .display_with(|spec| words::list(&spec.queues)),
-    KeywordKey::text(
+    .since(2),
+    KeywordKey::bound(
         "scorecard",
         "\"service\"",
         "scorecard of the review",
-        |reading, spec, text| {
-            spec.scorecard = Some(reading.scorecard_named(&text)?);
-            Ok(())
-        },
+        |spec| bind::scorecard(&mut spec.scorecard),
     )
     .since(2)
-    .required()
-    .display_with(|spec| words::optional(spec.scorecard.as_ref())),
+    .required(),
 ];
-
-fn queues(
-    reading: &SiteReader<'_>,
-    texts: &[Located<String>],
-) -> Result<BTreeSet<QueueName>, OperatorError> {
-    texts
-        .iter()
-        .map(|text| reading.queue_named(&text.value, &text.place))
-        .collect()
-}
 
 impl SiteReader<'_> {
     pub(super) fn transcription(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = TranscriptionSpec::default();
-        fill(&[TRANSCRIPTION], self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(&[TRANSCRIPTION], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let url = part.location_of("url");
         if let Some((what, _)) = rejection_reason(&spec.url, spec.inside) {
@@ -245,14 +206,12 @@ impl SiteReader<'_> {
                 name.place,
             ));
         }
-        all.insert(name.value.clone(), spec)
-            .map_or(Ok(()), |_| Err(duplicate("transcription", &name)))
+        insert_unique(all, "transcription", &name, spec)
     }
 
     /// Reads `[[keyword]]`, after the endpoints and scorecards.
     pub(super) fn keyword_rule(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = KeywordSpec::default();
-        fill(&[KEYWORD], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[KEYWORD], &mut part)?;
         let (name, site) = (read_name(&mut part, "name")?, &mut self.read.site);
         let (what, next) = if !(1..=PHRASES_MAX).contains(&spec.phrases.len()) {
             (
@@ -265,10 +224,7 @@ impl SiteReader<'_> {
                 "add a valid [[transcription]] section".to_owned(),
             )
         } else {
-            return site
-                .keywords
-                .insert(name.value.clone(), spec)
-                .map_or(Ok(()), |_| Err(duplicate("keyword rule", &name)));
+            return insert_unique(&mut site.keywords, "keyword rule", &name, spec);
         };
         Err(value_error(
             format!("keyword rule {} {what}", name.value),

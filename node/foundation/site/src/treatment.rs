@@ -10,7 +10,7 @@ use strowger_state::acd::treatment::find_overflow_loop;
 
 use super::keys::QueueKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
-use super::words;
+use super::{bind, words};
 
 /// The treatment of waiting callers, and the ways out.
 pub(super) const TREATMENT: &[QueueKey] = &[
@@ -118,16 +118,12 @@ pub(super) const TREATMENT: &[QueueKey] = &[
         let limit = queue.treatment.max_length.as_ref();
         words::optional(limit.map(|(most, to)| format!("{most} {to}")))
     }),
-    QueueKey::text(
+    QueueKey::bound(
         "no_agents",
         "\"extension:1001\"",
         "destination when no eligible agent is on duty: any number `target`",
-        |reading, queue, text| {
-            queue.treatment.unstaffed = Some(reading.exit_target(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|queue| words::optional(queue.treatment.unstaffed.as_ref())),
+        |queue| bind::resolved(&mut queue.treatment.unstaffed, |reading, text| reading.exit_target(&text)),
+    ).since(1),
     QueueKey::seconds(
         "redial_s",
         "60",

@@ -5,13 +5,14 @@ use strowger_dialplan::numbering;
 use strowger_model::codec::Codec;
 use strowger_model::ids::TrunkName;
 use strowger_model::pbx::dial_plan::emergency_service;
-use strowger_model::site::{CallerId, RouteSpec, Target, TrunkSpec, WeightedEntry};
+use strowger_model::site::{CallerId, RouteSpec, Target, WeightedEntry};
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{TrunkKey, fill, one_of};
+use super::keys::{TrunkKey, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_name, value_error,
+    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_name,
+    value_error,
 };
 use super::{carrier, secure, slips, sources, tables, words};
 use crate::limits;
@@ -148,16 +149,13 @@ pub(super) const TRUNK: &[TrunkKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn trunk(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = TrunkSpec::default();
-        fill(tables::TRUNK, self, &mut part, &mut spec)?;
+        let mut spec = self.read_keys(tables::TRUNK, &mut part)?;
         let name = read_name(&mut part, "name")?;
         self.trunk_account(&mut part, &name, &mut spec)?;
         secure::check_trunk(&part, &spec)?;
         sources::check(&mut part, &spec)?;
         self.trunk_rental(&mut part, &name.value)?;
-        let trunks = &mut self.read.site.trunks;
-        let known = trunks.insert(TrunkName::from(name.value.as_str()), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("trunk", &name)))
+        insert_unique(&mut self.read.site.trunks, "trunk", &name, spec)
     }
 
     /// The target `outside:NUMBER`, with the number as a route takes it.

@@ -13,7 +13,7 @@ use strowger_platform::toml_reader::Located;
 use super::keys::ExtensionKey;
 use super::read::{SiteReader, invalid_value, read_label};
 use super::sheet::Sheet;
-use super::words;
+use super::{bind, words};
 use crate::limits;
 
 pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
@@ -30,19 +30,15 @@ pub(super) const NAME: ExtensionKey = ExtensionKey::custom(
 .since(1)
 .display_with(|extension| words::optional(extension.name.as_ref()));
 
-pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::text(
+pub(super) const CALLER_ID: ExtensionKey = ExtensionKey::bound(
     "caller_id",
     "\"+4930123450\"",
     "outbound caller ID in any format, such as `+4930123457`, sent in the trunk's `dial_as` \
      format. Must match a `[[number]]` or a trunk's caller ID. Trunks without a `caller_id` still \
      send the extension number",
-    |reading, extension, text| {
-        extension.caller_id = Some(reading.external_caller_id(text)?);
-        Ok(())
-    },
+    |extension| bind::caller_id(&mut extension.caller_id),
 )
-.since(1)
-.display_with(|extension| words::optional(extension.caller_id.as_ref()));
+.since(1);
 
 /// The same table as CSV, without the passwords; `None` if it cannot be read.
 pub(super) fn without_passwords(site: &Site, bytes: &[u8]) -> Option<Vec<u8>> {

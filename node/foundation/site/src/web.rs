@@ -5,11 +5,11 @@ use strowger_model::site::{TurnSpec, Web};
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
+use super::bind;
 use super::credential::single_line;
-use super::keys::{SiteKey, fill};
+use super::keys::SiteKey;
 use super::look_up::check_address;
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::read::{Part, SiteReader, insert_unique, invalid_value, read_name, value_error};
 use crate::limits;
 
 type WebKey = SiteKey<Web>;
@@ -49,18 +49,14 @@ pub(super) const TURN: &[TurnKey] = &[
     TurnKey::manual("name", "\"relay\"", "TURN server name")
         .since(2)
         .required(),
-    TurnKey::texts(
+    TurnKey::bound(
         "urls",
         "[\"turn:turn.example.com\", \"turns:turn.example.com:443?transport=tcp\"]",
         "URIs of the server",
-        |_, spec, texts| {
-            spec.urls = texts.into_iter().map(turn_uri).collect::<Result<_, _>>()?;
-            Ok(())
-        },
+        |spec| bind::list(&mut spec.urls, |_, text| turn_uri(text)),
     )
     .since(2)
-    .required()
-    .display_with(|spec| words::list(&spec.urls)),
+    .required(),
     TurnKey::manual(
         "secret_file",
         "\"shop.secret\"",
@@ -68,17 +64,13 @@ pub(super) const TURN: &[TurnKey] = &[
     )
     .since(2)
     .required(),
-    TurnKey::text(
+    TurnKey::bound(
         "user",
         "\"agents\"",
         "static user, whose password every agent receives; omit it for temporary credentials",
-        |_, spec, text| {
-            spec.user = Some(single_line(text)?);
-            Ok(())
-        },
+        |spec| bind::parsed(&mut spec.user, single_line),
     )
-    .since(2)
-    .display_with(|spec| words::optional(spec.user.as_ref())),
+    .since(2),
 ];
 
 /// Validates by RFC 7065 §3.1. One invalid URI would make browsers fail every call.
@@ -109,15 +101,12 @@ fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
 
 impl SiteReader<'_> {
     pub(super) fn web(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut web = Web::default();
-        fill(&[WEB], self, &mut part, &mut web)?;
-        self.read.site.web = Some(web);
+        self.read.site.web = Some(self.read_keys(&[WEB], &mut part)?);
         Ok(())
     }
 
     pub(super) fn turn(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = TurnSpec::default();
-        fill(&[TURN], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[TURN], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let others: usize = self
             .read
@@ -141,7 +130,6 @@ impl SiteReader<'_> {
             TurnSpec::secret(&name.value),
             &part.required("secret_file")?,
         )?;
-        let known = self.read.site.turn.insert(name.value.clone(), spec);
-        known.map_or(Ok(()), |_| Err(duplicate("TURN server", &name)))
+        insert_unique(&mut self.read.site.turn, "TURN server", &name, spec)
     }
 }

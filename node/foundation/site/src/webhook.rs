@@ -10,28 +10,24 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
 use super::carrier::parse_password;
-use super::keys::{SiteKey, fill};
-use super::look_up::{ca_fingerprint, certificates};
-use super::read::{Part, SiteReader, duplicate, invalid_value, read_name, value_error};
-use super::words;
+use super::keys::SiteKey;
+use super::read::{
+    Part, SiteReader, check_limit, insert_unique, invalid_value, read_name, value_error,
+};
+use super::{bind, words};
 use crate::limits;
 
 type WebhookKey = SiteKey<WebhookSpec>;
 
 pub(super) const WEBHOOK: &[WebhookKey] = &[
     WebhookKey::manual("name", "\"shop\"", "webhook name").since(1).required(),
-    WebhookKey::text(
+    WebhookKey::bound(
         "url",
         "\"https://shop.example/calls\"",
         "URL that receives events as JSON",
-        |_, hook, text| {
-            check_url(&text)?;
-            hook.url = text.value;
-            Ok(())
-        },
+        |hook| bind::checked(&mut hook.url, check_url),
     ).since(1)
-    .required()
-    .display_with(|hook| hook.url.clone()),
+    .required(),
     WebhookKey::texts(
         "events",
         "[\"call.ended\", \"callback.*\"]",
@@ -56,26 +52,18 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "file containing only the secret that signs each request; stored encrypted and never displayed",
     ).since(1)
     .required(),
-    WebhookKey::text(
+    WebhookKey::bound(
         "client",
         "\"acme\"",
         "restricts events to this client",
-        |reading, hook, text| {
-            hook.client = Some(reading.client_named(&text)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|hook| words::optional(hook.client.as_ref())),
-    WebhookKey::text(
+        |hook| bind::client(&mut hook.client),
+    ).since(1),
+    WebhookKey::bound(
         "ca_file",
         "\"company-ca.pem\"",
         "CA certificates (PEM) that replace the default trust store",
-        |reading, hook, path| {
-            hook.authorities = Some(certificates(&path, reading.attachment(&path)?)?);
-            Ok(())
-        },
-    ).since(1)
-    .display_with(|hook| ca_fingerprint(hook.authorities.as_ref())),
+        |hook| bind::ca_file(&mut hook.authorities),
+    ).since(1),
     WebhookKey::flag(
         "inside",
         "false",
@@ -146,26 +134,20 @@ fn check_kind(text: &Located<String>) -> Result<(), OperatorError> {
 
 impl SiteReader<'_> {
     pub(super) fn webhook(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut spec = WebhookSpec::default();
-        fill(&[WEBHOOK], self, &mut part, &mut spec)?;
+        let spec = self.read_keys(&[WEBHOOK], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let place = part.location_of("url");
-        let fault = |what: &str, next: &str| Err(value_error(what, next, place.clone()));
         if let Some((what, next)) = rejection_reason(&spec.url, spec.inside) {
-            return fault(what, next);
+            return Err(value_error(what, next, place));
         }
         let path = part.required("secret_file")?;
         let secret = parse_password(&path, self.attachment(&path)?)?;
         check_signing_secret(&path, &secret)?;
         let own = WebhookName::from(name.value.as_str());
-        self.read.webhooks.insert(own.clone(), secret);
+        self.read.webhooks.insert(own, secret);
         let webhooks = &mut self.read.site.webhooks;
-        if webhooks.len() >= limits::WEBHOOKS_MAX {
-            let next = format!("use at most {}", limits::WEBHOOKS_MAX);
-            return fault("too many webhooks", &next);
-        }
-        let known = webhooks.insert(own, spec);
-        known.map_or(Ok(()), |_| Err(duplicate("webhook", &name)))
+        check_limit(webhooks.len(), limits::WEBHOOKS_MAX, "webhooks", &place)?;
+        insert_unique(webhooks, "webhook", &name, spec)
     }
 }
 

@@ -10,6 +10,11 @@ pub(super) fn optional<T: Display>(value: Option<T>) -> String {
     value.map_or_else(|| "none".to_owned(), |value| value.to_string())
 }
 
+/// A string for which empty means unset.
+pub(super) fn non_empty(text: &str) -> String {
+    optional(Some(text).filter(|text| !text.is_empty()))
+}
+
 pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     let words: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     if words.is_empty() {

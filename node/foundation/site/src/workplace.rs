@@ -13,12 +13,13 @@ use strowger_model::site::{
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use super::keys::{NameKey, QueueKey, SiteKey, check, fill, one_of};
+use super::keys::{NameKey, QueueKey, SiteKey, check, one_of};
 use super::read::{
-    Part, SiteReader, check_reference, duplicate, invalid_value, read_label, read_name, value_error,
+    Part, SiteReader, check_reference, duplicate, insert_unique, invalid_value, read_label,
+    read_name, value_error,
 };
 use super::sheet::Sheet;
-use super::{ParsedSite, words};
+use super::{ParsedSite, bind, words};
 use crate::limits;
 use crate::screen_pop_url;
 
@@ -136,9 +137,8 @@ const GUIDE_CHOICE: &[GuideChoiceKey] = &[
     GuideChoiceKey::manual("label", "\"no\"", "choice label")
         .since(1)
         .required(),
-    GuideChoiceKey::text("go", "\"hello\"", "next step", |_, choice, text| {
-        choice.go = text.value;
-        Ok(())
+    GuideChoiceKey::bound("go", "\"hello\"", "next step", |choice| {
+        bind::verbatim(&mut choice.go)
     })
     .since(1)
     .required(),
@@ -188,17 +188,13 @@ pub(super) const RULE: QueueKey = QueueKey::text(
 .since(1)
 .display_with(|queue| queue.outcome.as_str().to_owned());
 
-pub(super) const SCRIPT: QueueKey = QueueKey::text(
+pub(super) const SCRIPT: QueueKey = QueueKey::bound(
     "script",
     "\"order\"",
     "agent script (`[[script]]`) shown during the call",
-    |reading, queue, text| {
-        queue.guide = Some(reading.agent_script_named(text)?);
-        Ok(())
-    },
+    |queue| bind::agent_script(&mut queue.guide),
 )
-.since(1)
-.display_with(|queue| words::optional(queue.guide.as_ref()));
+.since(1);
 
 /// The page that a queue opens.
 pub(super) const POP: QueueKey = QueueKey::text(
@@ -308,8 +304,7 @@ impl SiteReader<'_> {
     }
 
     pub(super) fn agent_script(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
-        let mut guide = AgentScriptSpec::default();
-        fill(&[GUIDE], self, &mut part, &mut guide)?;
+        let guide = self.read_keys(&[GUIDE], &mut part)?;
         let name = read_name(&mut part, "name")?;
         let versions = self.script_versions(&mut part, &name.value, &guide)?;
         if let Some(client) = part.text("client")? {
@@ -319,8 +314,7 @@ impl SiteReader<'_> {
         }
         let guides = &mut self.read.site.workplace.guides;
         guides.extend(versions);
-        let known = guides.insert(name.value.clone(), guide);
-        known.map_or(Ok(()), |_| Err(duplicate("script", &name)))
+        insert_unique(guides, "script", &name, guide)
     }
 
     pub(super) fn guide_steps(
@@ -333,8 +327,7 @@ impl SiteReader<'_> {
         let mut steps: Vec<AgentScriptStep> = Vec::with_capacity(parts.len());
         let mut places = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut step = AgentScriptStep::default();
-            fill(&[GUIDE_STEP], self, &mut part, &mut step)?;
+            let mut step = self.read_keys(&[GUIDE_STEP], &mut part)?;
             let id = read_name(&mut part, "id")?;
             if steps.iter().any(|other| other.id == id.value) {
                 return Err(duplicate("step", &id));
@@ -361,8 +354,7 @@ impl SiteReader<'_> {
         few(parts.len(), limits::GUIDE_CHOICES_MAX, "choices", place)?;
         let mut choices: Vec<AgentScriptChoice> = Vec::with_capacity(parts.len());
         for mut part in parts {
-            let mut choice = AgentScriptChoice::default();
-            fill(&[GUIDE_CHOICE], self, &mut part, &mut choice)?;
+            let mut choice = self.read_keys(&[GUIDE_CHOICE], &mut part)?;
             let label = read_label(&mut part, "label")?;
             // Records name the answer that was chosen by its label.
             if choices.iter().any(|other| other.label == label.value) {

@@ -6,7 +6,7 @@ use strowger_model::site::{FlowSpec, FlowStep, IvrTarget, MenuSpec, Site, Target
 use strowger_platform::fault::OperatorError;
 use strowger_platform::toml_reader::Located;
 
-use crate::keys::{ExtensionKey, NewestKey, SiteKey};
+use crate::keys::{ExtensionKey, SiteKey};
 use crate::read::{Part, SiteReader, invalid_value, value_error};
 use crate::{range, words};
 
@@ -99,8 +99,7 @@ pub(super) fn check_direct_dial(flow: &FlowSpec, part: &Part<'_, '_>) -> Result<
     Err(value_error(
         "`direct_dial` needs a one-digit question, or a `play` or `say` step after the last question",
         "add one, or route the collected digits with {go = \"extension:{VARIABLE}\"}",
-        part.key_location("direct_dial")
-            .unwrap_or_else(|| part.location()),
+        part.location_of("direct_dial"),
     ))
 }
 
@@ -164,14 +163,7 @@ impl SiteReader<'_> {
                 );
             }
         };
-        let (level, newest) = (VARIABLE_TARGET_LEVEL, &mut self.read.newest_key);
-        if newest.as_ref().is_none_or(|key| key.level < level) {
-            *newest = Some(NewestKey {
-                name: "go",
-                level,
-                place: text.place,
-            });
-        }
+        self.require_level("go", VARIABLE_TARGET_LEVEL, text.place);
         Ok(VariableTarget {
             template: text.value,
             candidates,

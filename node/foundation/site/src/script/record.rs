@@ -7,6 +7,7 @@ use strowger_platform::fault::OperatorError;
 use super::super::read::{Part, invalid_value, validate_name};
 use super::super::say;
 use super::{DraftKey, FlowStepDraft, Kind, heard_words, kind};
+use crate::bind;
 use crate::naming::value_error;
 
 /// How long callers may speak unless the site says otherwise, ms.
@@ -21,16 +22,12 @@ pub(super) const KIND: Kind = kind(
 );
 
 pub(crate) const KEYS: &[DraftKey] = &[
-    DraftKey::text(
+    DraftKey::bound(
         "record",
         "\"complaint\"",
         "records the caller after `ask` and a beep, until `#` or `wait_s` of silence, and stores \
          the recording ID in this variable",
-        |_, step, text| {
-            validate_name(&text)?;
-            step.record = Some(text.value);
-            Ok(())
-        },
+        |step| bind::checked(&mut step.record, validate_name),
     )
     .since(1),
     DraftKey::text(

@@ -1,0 +1,149 @@
+//! Binds a string key to its field and parser, so that a key table states each field once for reading and diffs.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use strowger_model::ids::{ClientName, FlowName, HoursName, LookUpName, QueueName};
+use strowger_platform::fault::OperatorError;
+use strowger_platform::toml_reader::Located;
+
+use super::look_up::certificates;
+use super::read::{Part, SiteReader};
+use super::words;
+
+type Read<'s> = Box<
+    dyn FnOnce(&mut SiteReader<'_>, &mut Part<'_, '_>, &'static str) -> Result<(), OperatorError>
+        + 's,
+>;
+
+/// A field together with the parser of its key.
+pub(super) struct Binding<'s> {
+    /// The field's value in diffs and in the reference.
+    pub(super) shown: String,
+    /// Leaves the field unchanged if the key is absent or invalid.
+    pub(super) read: Read<'s>,
+}
+
+/// A field of type `T` or `Option<T>`.
+pub(super) trait Slot<T>: From<T> {
+    fn shown(&self) -> String;
+}
+
+impl<T: Display> Slot<T> for T {
+    fn shown(&self) -> String {
+        self.to_string()
+    }
+}
+
+impl<T: Display> Slot<T> for Option<T> {
+    fn shown(&self) -> String {
+        words::optional(self.as_ref())
+    }
+}
+
+/// A value whose parser needs the sections or attachments that were read so far.
+pub(super) fn resolved<'s, T: 's>(
+    field: &'s mut impl Slot<T>,
+    resolve: impl FnOnce(&mut SiteReader<'_>, Located<String>) -> Result<T, OperatorError> + 's,
+) -> Binding<'s> {
+    Binding {
+        shown: field.shown(),
+        read: Box::new(move |reading, part, key| {
+            if let Some(text) = part.text(key)? {
+                *field = resolve(reading, text)?.into();
+            }
+            Ok(())
+        }),
+    }
+}
+
+/// A value that depends only on its text.
+pub(super) fn parsed<'s, T: 's>(
+    field: &'s mut impl Slot<T>,
+    parse: fn(Located<String>) -> Result<T, OperatorError>,
+) -> Binding<'s> {
+    resolved(field, move |_, text| parse(text))
+}
+
+/// A string that is stored as written if it passes `check`.
+pub(super) fn checked(
+    field: &mut impl Slot<String>,
+    check: fn(&Located<String>) -> Result<(), OperatorError>,
+) -> Binding<'_> {
+    resolved(field, move |_, text| check(&text).map(|()| text.value))
+}
+
+/// Any string.
+pub(super) fn verbatim(field: &mut impl Slot<String>) -> Binding<'_> {
+    resolved(field, |_, text| Ok(text.value))
+}
+
+/// A list of strings, which replaces the field's default.
+pub(super) fn list<'s, T: Display + 'static, C: FromIterator<T>>(
+    field: &'s mut C,
+    resolve: fn(&SiteReader<'_>, Located<String>) -> Result<T, OperatorError>,
+) -> Binding<'s>
+where
+    for<'c> &'c C: IntoIterator<Item = &'c T>,
+{
+    Binding {
+        shown: words::list(&*field),
+        read: Box::new(move |reading, part, key| {
+            if let Some(texts) = part.texts(key)? {
+                let items = texts.into_iter().map(|text| resolve(reading, text));
+                *field = items.collect::<Result<_, _>>()?;
+            }
+            Ok(())
+        }),
+    }
+}
+
+/// The CA certificates in a PEM file. Diffs show their hash.
+pub(super) fn ca_file(field: &mut Option<String>) -> Binding<'_> {
+    Binding {
+        shown: words::optional(field.as_deref().map(words::short_hash)),
+        ..resolved(field, |reading, path| {
+            certificates(&path, reading.attachment(&path)?)
+        })
+    }
+}
+
+pub(super) fn client(field: &mut Option<ClientName>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.client_named(&name))
+}
+
+pub(super) fn queue(field: &mut impl Slot<QueueName>) -> Binding<'_> {
+    resolved(field, |reading, name| {
+        reading.queue_named(&name.value, &name.place)
+    })
+}
+
+pub(super) fn queues(field: &mut BTreeSet<QueueName>) -> Binding<'_> {
+    list::<QueueName, BTreeSet<_>>(field, |reading, name| {
+        reading.queue_named(&name.value, &name.place)
+    })
+}
+
+pub(super) fn hours(field: &mut impl Slot<HoursName>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.hours_named(&name))
+}
+
+pub(super) fn flow(field: &mut Option<FlowName>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.flow_named(&name))
+}
+
+pub(super) fn look_up(field: &mut Option<LookUpName>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.look_up_named(&name))
+}
+
+pub(super) fn agent_script(field: &mut Option<String>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.agent_script_named(name))
+}
+
+pub(super) fn scorecard(field: &mut impl Slot<String>) -> Binding<'_> {
+    resolved(field, |reading, name| reading.scorecard_named(&name))
+}
+
+pub(super) fn caller_id(field: &mut Option<String>) -> Binding<'_> {
+    resolved(field, |reading, number| reading.external_caller_id(number))
+}
