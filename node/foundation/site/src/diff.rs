@@ -1,22 +1,19 @@
 //! The difference between two sites, as lines for people, and the things it concerns.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{Debug, Display};
-use std::net::IpAddr;
+use std::fmt::Display;
 
-use strowger_model::crm::FieldSpec;
 use strowger_model::ids::{AgentId, Extension, QueueName, WebhookName};
 use strowger_model::keys::{account_secret, lookup_secret, webhook_secret};
 use strowger_model::pbx::provisioning::PhoneSpec;
-use strowger_model::site::{
-    DesktopSpec, NatSpec, PauseSpec, RateSpec, RouteSpec, SegmentSpec, Site, ValueSpec,
-};
+use strowger_model::site::{ClientSpec, DesktopSpec, RateSpec, SegmentSpec, Site};
 
 use super::keys::SiteKey;
 use super::{
-    ParsedSite, campaign, cases, centre, codes, copy, hours, kinds, language, limit, look_up,
-    mailbox, own_crm, parking, privacy, provisioning, public, range, read, report, ring_group,
-    room, script, secret, standing, tables, webhook, words, workplace,
+    ParsedSite, cases, centre, codes, contact, copy, credential, fax, hours, kinds, kpi, language,
+    limit, look_up, mailbox, network, own_crm, paging, parking, privacy, provisioning, public,
+    quality, range, read, report, ring_group, room, route, saved_report, script, secret, standing,
+    station, stream, tables, training, transcription, web, webhook, words, workplace,
 };
 
 /// Lines shown; further ones are only counted.
@@ -37,283 +34,172 @@ pub struct Difference {
 pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     let empty = Site::default();
     let before = old.unwrap_or(&empty);
-    let mut lines = Vec::new();
+    let mut diff = Diff {
+        before,
+        new,
+        lines: Vec::new(),
+    };
     if old.is_none() {
-        lines.push(format!("+ tenant {}", new.tenant));
+        diff.lines.push(format!("+ tenant {}", new.tenant));
     } else {
-        let own = |site| [fields(tables::TENANT, site), fields(&[read::CLUSTER], site)].concat();
-        let name = format!("tenant {}", new.tenant);
-        change(&mut lines, &name, &own(before), &own(new));
+        let keys = [tables::TENANT, &[read::CLUSTER]].concat();
+        diff.singleton(&format!("tenant {}", new.tenant), &keys, |site| site);
         // It was put in force by a version that did not know limits, or says only now in which country it is.
         let closes = |site: &Site| {
             let has_rules = !site.tariff.numbers.is_empty();
             (has_rules, site.numbering.country.is_empty())
         };
         if closes(before) != closes(new) && !new.routes.is_empty() {
-            lines.push(format!("~ now {}", limit::describe_allowed(new)));
+            diff.lines
+                .push(format!("~ now {}", limit::describe_allowed(new)));
         }
     }
-    set(
-        &mut lines,
-        "service address",
-        &before.service_addresses,
-        &new.service_addresses,
-    );
-    set(
-        &mut lines,
-        "routed network",
-        &before.routed_networks,
-        &new.routed_networks,
-    );
-    let all = &mut lines;
-    let public = |site: &Site| -> BTreeMap<IpAddr, NatSpec> {
-        let public = site.public.iter();
-        public.map(|one| (one.address, one.clone())).collect()
-    };
-    map(
-        all,
+    diff.set("service address", |site| &site.service_addresses);
+    diff.set("routed network", |site| &site.routed_networks);
+    diff.list(
         "public address",
-        &public(before),
-        &public(new),
-        |spec| fields(&[public::PUBLIC], spec),
+        &[public::PUBLIC],
+        |site| site.public.as_slice(),
+        |spec| spec.address.to_string(),
     );
-    map(all, "network", &before.networks, &new.networks, |spec| {
-        fields(&[super::network::NETWORK], spec)
+    diff.section("network", &[network::NETWORK], |site| &site.networks);
+    let extensions = diff.section("extension", tables::EXTENSION, |site| &site.extensions);
+    join_extensions(&mut diff.lines);
+    diff.section("number", &[read::NUMBER], |site| &site.numbers);
+    diff.section("fax line", &[fax::FAX], |site| &site.faxes);
+    diff.section("bot", stream::BOT, |site| &site.bots);
+    diff.section("stream", stream::STREAM, |site| &site.streams);
+    diff.section("target", &[kpi::TARGET], |site| &site.targets);
+    diff.section("canary", &[kpi::CANARY], |site| &site.canaries);
+    diff.section("paging group", &[paging::PAGE], |site| &site.pages);
+    diff.section("scorecard", &[quality::SCORECARD], |site| {
+        &site.quality.scorecards
     });
-    let extensions = map(
-        all,
-        "extension",
-        &before.extensions,
-        &new.extensions,
-        |spec| fields(tables::EXTENSION, spec),
-    );
-    join_extensions(all);
-    map(all, "number", &before.numbers, &new.numbers, |spec| {
-        fields(&[read::NUMBER], spec)
+    diff.section("sampling rule", &[quality::SAMPLING], |site| {
+        &site.quality.sampling
     });
-    map(all, "fax line", &before.faxes, &new.faxes, |spec| {
-        fields(&[super::fax::FAX], spec)
+    diff.section("transcription", &[transcription::TRANSCRIPTION], |site| {
+        &site.transcription
     });
-    map(all, "bot", &before.bots, &new.bots, |spec| {
-        fields(super::stream::BOT, spec)
+    diff.section("keyword rule", &[transcription::KEYWORD], |site| {
+        &site.keywords
     });
-    map(all, "stream", &before.streams, &new.streams, |spec| {
-        fields(super::stream::STREAM, spec)
+    diff.section("training scenario", &[training::TRAINING], |site| {
+        &site.training
     });
-    map(all, "target", &before.targets, &new.targets, |spec| {
-        fields(&[super::kpi::TARGET], spec)
-    });
-    map(all, "canary", &before.canaries, &new.canaries, |spec| {
-        fields(&[super::kpi::CANARY], spec)
-    });
-    map(all, "paging group", &before.pages, &new.pages, |spec| {
-        fields(&[super::paging::PAGE], spec)
-    });
-    map(
-        all,
-        "scorecard",
-        &before.quality.scorecards,
-        &new.quality.scorecards,
-        |spec| fields(&[super::quality::SCORECARD], spec),
-    );
-    map(
-        all,
-        "sampling rule",
-        &before.quality.sampling,
-        &new.quality.sampling,
-        |spec| fields(&[super::quality::SAMPLING], spec),
-    );
-    map(
-        all,
-        "transcription",
-        &before.transcription,
-        &new.transcription,
-        |spec| fields(&[super::transcription::TRANSCRIPTION], spec),
-    );
-    map(
-        all,
-        "keyword rule",
-        &before.keywords,
-        &new.keywords,
-        |spec| fields(&[super::transcription::KEYWORD], spec),
-    );
-    map(
-        all,
-        "training scenario",
-        &before.training,
-        &new.training,
-        |spec| fields(&[super::training::TRAINING], spec),
-    );
-    map(all, "parking slot", &before.parking, &new.parking, |spec| {
-        fields(&[parking::PARK], spec)
-    });
-    map(all, "conference room", &before.rooms, &new.rooms, |spec| {
-        fields(&[room::ROOM], spec)
-    });
-    map(all, "hours", &before.hours, &new.hours, |spec| {
+    diff.section("parking slot", &[parking::PARK], |site| &site.parking);
+    diff.section("conference room", &[room::ROOM], |site| &site.rooms);
+    diff.map("hours", &before.hours, &new.hours, |spec| {
         let mut fields = fields(&[hours::HOURS], spec);
         fields.push(("holidays", hours::format_holidays(spec)));
         fields
     });
-    let queues = map(all, "queue", &before.queues, &new.queues, |spec| {
-        fields(tables::QUEUE, spec)
+    let queues = diff.section("queue", tables::QUEUE, |site| &site.queues);
+    diff.section("ring group", &[ring_group::RING_GROUP], |site| {
+        &site.ring_groups
     });
-    map(
-        all,
-        "ring group",
-        &before.ring_groups,
-        &new.ring_groups,
-        |spec| fields(&[ring_group::RING_GROUP], spec),
-    );
-    map(all, "menu", &before.menus, &new.menus, |spec| {
-        fields(&[script::MENU], spec)
-    });
-    map(all, "flow", &before.flows, &new.flows, |spec| {
-        fields(&[script::FLOW], spec)
-    });
-    map(all, "lookup", &before.look_ups, &new.look_ups, |spec| {
-        fields(&[look_up::LOOK_UP], spec)
-    });
-    let (own, others) = (&before.own_words, &new.own_words);
-    map(all, "prompt language", own, others, |own| {
-        vec![(
-            "content",
-            words::audio_hash(Some(&language::content_hash(own))),
-        )]
-    });
-    of_workplaces(all, before, new);
-    of_customers(all, before, new);
-    map(all, "client", &before.clients, &new.clients, |spec| {
-        let mut fields = fields(tables::CLIENT, spec);
-        fields.push(("queues", words::list(&spec.queues)));
-        fields.push(("numbers", words::list(&spec.numbers)));
-        let outcomes = spec
-            .outcomes
-            .iter()
-            .map(|name| match spec.outcome_cases.get(name) {
-                Some(kind) => format!("{name} (opens {kind})"),
-                None => name.clone(),
-            });
-        fields.push(("outcomes", words::list(outcomes)));
-        fields.push(("scripts", words::list(&spec.scripts)));
-        fields
-    });
-    map(
-        all,
-        "saved report",
-        &before.saved_reports,
-        &new.saved_reports,
-        |spec| fields(&[super::saved_report::SAVED_REPORT], spec),
-    );
-    map(all, "report", &before.reports, &new.reports, |spec| {
-        fields(&[report::REPORT], spec)
-    });
-    let web =
-        |site: &Site| BTreeMap::from_iter(site.web.clone().map(|web| (web.name.clone(), web)));
-    map(all, "public name", &web(before), &web(new), |spec| {
-        fields(&[super::web::WEB], spec)
-    });
-    map(all, "TURN server", &before.turn, &new.turn, |spec| {
-        fields(&[super::web::TURN], spec)
-    });
-    map(
-        all,
-        "credential",
-        &before.credentials,
-        &new.credentials,
-        |spec| fields(&[super::credential::CREDENTIAL], spec),
-    );
-    accounts(all, before, new);
-    map(all, "webhook", &before.webhooks, &new.webhooks, |spec| {
-        fields(&[webhook::WEBHOOK], spec)
-    });
-    let mailboxes = |site: &Site| site.mailboxes.all.clone();
-    map(
-        all,
-        "mailbox",
-        &mailboxes(before),
-        &mailboxes(new),
-        |spec| fields(&[mailbox::MAILBOX], spec),
-    );
-    let agents = map(all, "agent", &before.agents, &new.agents, |spec| {
-        fields(&[centre::AGENT], spec)
-    });
-    map(all, "trunk", &before.trunks, &new.trunks, |spec| {
-        fields(tables::TRUNK, spec)
-    });
-    let phones = |site: &Site| fields(&[provisioning::PROVISIONING], &site.provisioning);
-    change(&mut lines, "provisioning", &phones(before), &phones(new));
-    let own = |site: &Site| fields(&[codes::CODES], &site.codes);
-    change(&mut lines, "codes", &own(before), &own(new));
-    let own = |site: &Site| fields(&[privacy::PRIVACY], &site.privacy);
-    change(&mut lines, "privacy", &own(before), &own(new));
-    let (was, is) = (&before.provisioning.contacts, &new.provisioning.contacts);
-    map(&mut lines, "contact", was, is, |spec| {
-        fields(&[super::contact::CONTACT], spec)
-    });
-    let models = |site: &Site| site.provisioning.models.clone();
-    map(
-        &mut lines,
-        "phone model",
-        &models(before),
-        &models(new),
+    diff.section("menu", &[script::MENU], |site| &site.menus);
+    diff.section("flow", &[script::FLOW], |site| &site.flows);
+    diff.section("lookup", &[look_up::LOOK_UP], |site| &site.look_ups);
+    diff.map(
+        "prompt language",
+        &before.own_words,
+        &new.own_words,
         |own| {
-            vec![
-                ("like", own.like.clone()),
-                ("template", words::audio_hash(Some(&own.template))),
-            ]
+            let hash = language::content_hash(own);
+            vec![("content", words::audio_hash(Some(&hash)))]
         },
     );
+    of_workplaces(&mut diff);
+    of_customers(&mut diff);
+    diff.map("client", &before.clients, &new.clients, client_fields);
+    diff.section("saved report", &[saved_report::SAVED_REPORT], |site| {
+        &site.saved_reports
+    });
+    diff.section("report", &[report::REPORT], |site| &site.reports);
+    diff.list(
+        "public name",
+        &[web::WEB],
+        |site| site.web.as_slice(),
+        |spec| spec.name.clone(),
+    );
+    diff.section("TURN server", &[web::TURN], |site| &site.turn);
+    diff.section("credential", &[credential::CREDENTIAL], |site| {
+        &site.credentials
+    });
+    accounts(&mut diff);
+    diff.section("webhook", &[webhook::WEBHOOK], |site| &site.webhooks);
+    diff.section("mailbox", &[mailbox::MAILBOX], |site| &site.mailboxes.all);
+    let agents = diff.section("agent", &[centre::AGENT], |site| &site.agents);
+    diff.section("trunk", tables::TRUNK, |site| &site.trunks);
+    diff.singleton("provisioning", &[provisioning::PROVISIONING], |site| {
+        &site.provisioning
+    });
+    diff.singleton("codes", &[codes::CODES], |site| &site.codes);
+    diff.singleton("privacy", &[privacy::PRIVACY], |site| &site.privacy);
+    diff.section("contact", &[contact::CONTACT], |site| {
+        &site.provisioning.contacts
+    });
+    let (was, is) = (&before.provisioning.models, &new.provisioning.models);
+    diff.map("phone model", was, is, |own| {
+        vec![
+            ("like", own.like.clone()),
+            ("template", words::audio_hash(Some(&own.template))),
+        ]
+    });
     if order_of_agents(before, new) != order_of_agents(new, before) {
-        lines.push("~ agents: reordered".to_owned());
+        diff.lines.push("~ agents: reordered".to_owned());
     }
-    of_lists(&mut lines, before, new);
+    of_lists(&mut diff);
     Difference {
-        lines: shortened(lines),
+        lines: shortened(diff.lines),
         extensions,
         agents,
         queues,
     }
 }
 
+fn client_fields(spec: &ClientSpec) -> Fields {
+    let mut fields = fields(tables::CLIENT, spec);
+    fields.push(("queues", words::list(&spec.queues)));
+    fields.push(("numbers", words::list(&spec.numbers)));
+    let outcomes = spec
+        .outcomes
+        .iter()
+        .map(|name| match spec.outcome_cases.get(name) {
+            Some(kind) => format!("{name} (opens {kind})"),
+            None => name.clone(),
+        });
+    fields.push(("outcomes", words::list(outcomes)));
+    fields.push(("scripts", words::list(&spec.scripts)));
+    fields
+}
+
 /// Adds the lines for sections that the site keeps in lists: each entry is known by its reason or prefix.
-fn of_lists(all: &mut Vec<String>, before: &Site, new: &Site) {
-    let pauses = |site: &Site| -> BTreeMap<String, PauseSpec> {
-        let pauses = site.pauses.iter();
-        pauses
-            .map(|one| (one.reason.clone(), one.clone()))
-            .collect()
-    };
-    map(all, "pause", &pauses(before), &pauses(new), |pause| {
-        fields(&[centre::PAUSE], pause)
-    });
-    let routes = |site: &Site| -> BTreeMap<String, RouteSpec> {
-        let routes = site.routes.iter();
-        routes
-            .map(|one| (super::route::title(one), one.clone()))
-            .collect()
-    };
-    map(all, "route", &routes(before), &routes(new), |route| {
-        fields(&[super::route::ROUTE], route)
-    });
-    let order = |site: &Site, other: &Site| -> Vec<String> {
-        let (titles, kept) = (site.routes.iter().map(super::route::title), routes(other));
-        titles.filter(|title| kept.contains_key(title)).collect()
-    };
-    if order(before, new) != order(new, before) {
-        all.push(format!("~ route order: {}", order(new, new).join(", ")));
+fn of_lists(diff: &mut Diff<'_>) {
+    let (before, new) = (diff.before, diff.new);
+    diff.list(
+        "pause",
+        &[centre::PAUSE],
+        |site| &site.pauses,
+        |pause| pause.reason.clone(),
+    );
+    diff.list("route", &[route::ROUTE], |site| &site.routes, route::title);
+    if is_reordered(&before.routes, &new.routes, route::title) {
+        let titles: Vec<String> = new.routes.iter().map(route::title).collect();
+        diff.lines
+            .push(format!("~ route order: {}", titles.join(", ")));
     }
-    let rates = |site: &Site| -> BTreeMap<String, RateSpec> {
-        let rates = site.tariff.rates.iter();
-        rates.map(|one| (numbers_of(one), one.clone())).collect()
-    };
     let [old_costs, new_costs] = [before, new].map(super::carrier_cost::prices_by_label);
-    map(all, "cost", &old_costs, &new_costs, |price| {
+    diff.map("cost", &old_costs, &new_costs, |price| {
         vec![("amount", limit::format_amount(*price))]
     });
-    map(all, "rate", &rates(before), &rates(new), |rate| {
-        fields(&[limit::RATE], rate)
-    });
+    diff.list(
+        "rate",
+        &[limit::RATE],
+        |site| &site.tariff.rates,
+        numbers_of,
+    );
 }
 
 /// The numbers that a rate is for. Without a beginning they are all that no other rate has.
@@ -325,101 +211,71 @@ fn numbers_of(rate: &RateSpec) -> String {
 }
 
 /// Adds the lines for what agents see beside a call.
-fn of_workplaces(all: &mut Vec<String>, before: &Site, new: &Site) {
-    let (own, others) = (&before.workplace, &new.workplace);
-    set(all, "outcome", &own.outcomes, &others.outcomes);
-    map(
-        all,
-        "case type for outcome",
-        &own.cases,
-        &others.cases,
-        |kind| vec![("kind", kind.to_string())],
-    );
-    map(all, "script", &own.guides, &others.guides, |spec| {
-        fields(&[workplace::GUIDE], spec)
+fn of_workplaces(diff: &mut Diff<'_>) {
+    let (own, others) = (&diff.before.workplace, &diff.new.workplace);
+    diff.set("outcome", |site| &site.workplace.outcomes);
+    diff.map("case type for outcome", &own.cases, &others.cases, |kind| {
+        vec![("kind", kind.to_string())]
     });
-    map(all, "secret", &own.secrets, &others.secrets, |spec| {
-        fields(&[secret::SECRET], spec)
-    });
-    map(all, "city", &own.cities, &others.cities, |city| {
+    diff.section("script", &[workplace::GUIDE], |site| &site.workplace.guides);
+    diff.section("secret", &[secret::SECRET], |site| &site.workplace.secrets);
+    diff.map("city", &own.cities, &others.cities, |city| {
         vec![("name", city.clone())]
     });
-    all.extend(usual_questions(own, others));
+    diff.lines.extend(usual_questions(own, others));
 }
 
 /// Adds the lines for customers and records: what is known of them, and where they come from.
-fn of_customers(all: &mut Vec<String>, before: &Site, new: &Site) {
+fn of_customers(diff: &mut Diff<'_>) {
+    let (before, new) = (diff.before, diff.new);
     let (own, others) = (standing::tiers(before), standing::tiers(new));
-    map(all, "tier", &own, &others, |tier| {
+    diff.map("tier", &own, &others, |tier| {
         fields(&[standing::TIER], tier)
     });
-    let own = |site: &Site| -> BTreeMap<String, FieldSpec> {
-        let fields = site.records.customer_fields.iter();
-        let named = fields.map(|field| (field.name.clone(), field.clone()));
-        named.collect()
-    };
-    map(all, "field", &own(before), &own(new), |field| {
-        fields(&[kinds::FIELD], field)
+    diff.list(
+        "field",
+        &[kinds::FIELD],
+        |site| &site.records.customer_fields,
+        |field| field.name.clone(),
+    );
+    diff.section("record type", &[kinds::KIND], |site| &site.records.kinds);
+    diff.section("case type", &[cases::CASE], |site| &site.records.cases);
+    diff.section("station", &[station::STATION], |site| {
+        &site.records.stations
     });
-    let (own, others) = (&before.records.kinds, &new.records.kinds);
-    map(all, "record type", own, others, |kind| {
-        fields(&[kinds::KIND], kind)
-    });
-    let (own, others) = (&before.records.cases, &new.records.cases);
-    map(all, "case type", own, others, |kind| {
-        fields(&[cases::CASE], kind)
-    });
-    let (own, others) = (&before.records.stations, &new.records.stations);
-    map(all, "station", own, others, |station| {
-        fields(&[super::station::STATION], station)
-    });
-    of_segments(all, before, new);
-    let (own, others) = (&before.records.campaigns, &new.records.campaigns);
-    map(all, "campaign", own, others, |spec| {
-        fields(
-            &[
-                campaign::CAMPAIGN,
-                super::dialer::DIALER,
-                super::campaign_content::CONTENT,
-            ],
-            spec,
-        )
-    });
-    map(all, "copy", &before.copies, &new.copies, |spec| {
-        fields(&[copy::COPY], spec)
-    });
-    map(all, "crm", &before.crms, &new.crms, |spec| {
-        fields(&[own_crm::CRM], spec)
-    });
+    diff.list(
+        "value",
+        &[standing::VALUE],
+        |site| &site.standing.values,
+        |value| value.name.clone(),
+    );
+    let name = |segment: &SegmentSpec| segment.name.clone();
+    diff.list(
+        "segment",
+        &[standing::SEGMENT],
+        |site| &site.standing.segments,
+        name,
+    );
+    // The first segment of a customer gives tier and offer.
+    if is_reordered(&before.standing.segments, &new.standing.segments, name) {
+        diff.lines.push("~ segments: reordered".to_owned());
+    }
+    diff.section("campaign", tables::CAMPAIGN, |site| &site.records.campaigns);
+    diff.section("copy", &[copy::COPY], |site| &site.copies);
+    diff.section("crm", &[own_crm::CRM], |site| &site.crms);
 }
 
-/// Adds the lines for values and segments of customers.
-fn of_segments(all: &mut Vec<String>, before: &Site, new: &Site) {
-    let values = |site: &Site| -> BTreeMap<String, ValueSpec> {
-        let values = site.standing.values.iter();
-        values.map(|one| (one.name.clone(), one.clone())).collect()
-    };
-    map(all, "value", &values(before), &values(new), |value| {
-        fields(&[standing::VALUE], value)
-    });
-    let segments = |site: &Site| -> BTreeMap<String, SegmentSpec> {
-        let segments = site.standing.segments.iter();
-        segments
-            .map(|one| (one.name.clone(), one.clone()))
+/// True if the entries that both lists have are in a different order.
+fn is_reordered<V>(old: &[V], new: &[V], name: fn(&V) -> String) -> bool {
+    let common = |entries: &[V], others: &[V]| -> Vec<String> {
+        let others: BTreeSet<String> = others.iter().map(name).collect();
+        entries
+            .iter()
+            .map(name)
+            .filter(|name| others.contains(name))
             .collect()
     };
-    let (own, others) = (segments(before), segments(new));
-    map(all, "segment", &own, &others, |segment| {
-        fields(&[standing::SEGMENT], segment)
-    });
-    // The first segment of a customer gives tier and offer.
-    let order = |site: &Site, other: &BTreeMap<String, SegmentSpec>| -> Vec<String> {
-        let names = site.standing.segments.iter().map(|one| one.name.clone());
-        names.filter(|name| other.contains_key(name)).collect()
-    };
-    if order(before, &others) != order(new, &own) {
-        all.push("~ segments: reordered".to_owned());
-    }
+    common(old, new) != common(new, old)
 }
 
 /// Further lines: phones that set themselves up and lose extensions with the new site.
@@ -529,41 +385,96 @@ fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
     }
 }
 
-fn accounts(lines: &mut Vec<String>, old: &Site, new: &Site) {
+fn accounts(diff: &mut Diff<'_>) {
     for medium in strowger_model::conversation::Medium::ALL {
-        let [old, new] = [old, new].map(|site| {
+        let [old, new] = [diff.before, diff.new].map(|site| {
             let accounts = site.accounts.iter().filter(|(id, _)| id.medium() == medium);
             let keys = [super::account::ACCOUNT, super::account::keys(medium)];
             accounts
                 .map(|(id, spec)| (id.name(), fields(&keys, spec)))
                 .collect::<BTreeMap<_, _>>()
         });
-        map(lines, medium.as_str(), &old, &new, Fields::clone);
+        diff.map(medium.as_str(), &old, &new, Fields::clone);
     }
 }
 
-/// Adds the lines for two maps. Returns the keys that were removed or changed.
-fn map<K: Ord + Clone + Display, V: PartialEq>(
-    lines: &mut Vec<String>,
-    word: &str,
-    old: &BTreeMap<K, V>,
-    new: &BTreeMap<K, V>,
-    fields: fn(&V) -> Fields,
-) -> BTreeSet<K> {
-    let mut touched = BTreeSet::new();
-    for (key, was) in old {
-        match new.get(key) {
-            None => lines.push(format!("- {word} {key}")),
-            Some(is) if is != was && fields(is) != fields(was) => {
-                change(lines, &format!("{word} {key}"), &fields(was), &fields(is));
-            }
-            Some(_) => continue,
-        }
-        touched.insert(key.clone());
+/// Two sites, and the lines found so far.
+struct Diff<'s> {
+    before: &'s Site,
+    new: &'s Site,
+    lines: Vec<String>,
+}
+
+impl Diff<'_> {
+    /// Compares a `[section]`.
+    fn singleton<V: Clone>(&mut self, name: &str, keys: &[&[SiteKey<V>]], spec: fn(&Site) -> &V) {
+        let [old, new] = [self.before, self.new].map(|site| fields(keys, spec(site)));
+        change(&mut self.lines, name, &old, &new);
     }
-    let added = new.keys().filter(|key| !old.contains_key(key));
-    lines.extend(added.map(|key| format!("+ {word} {key}")));
-    touched
+
+    /// Compares a `[[section]]` that is stored by name. Returns the names that were removed or changed.
+    fn section<K: Ord + Clone + Display, V: Clone + PartialEq>(
+        &mut self,
+        word: &str,
+        keys: &[&[SiteKey<V>]],
+        objects: fn(&Site) -> &BTreeMap<K, V>,
+    ) -> BTreeSet<K> {
+        let (old, new) = (objects(self.before), objects(self.new));
+        self.map(word, old, new, |spec| fields(keys, spec))
+    }
+
+    /// Compares a `[[section]]` that is stored as a list, matching its entries by `name`.
+    fn list<V: Clone + PartialEq>(
+        &mut self,
+        word: &str,
+        keys: &[&[SiteKey<V>]],
+        entries: fn(&Site) -> &[V],
+        name: fn(&V) -> String,
+    ) {
+        let [old, new] = [self.before, self.new]
+            .map(|site| BTreeMap::from_iter(entries(site).iter().map(|spec| (name(spec), spec))));
+        self.map(word, &old, &new, |spec| fields(keys, *spec));
+    }
+
+    fn set<T: PartialEq + Display>(&mut self, word: &str, items: fn(&Site) -> &Vec<T>) {
+        let (old, new) = (items(self.before), items(self.new));
+        let gone = old.iter().filter(|item| !new.contains(item));
+        self.lines
+            .extend(gone.map(|item| format!("- {word} {item}")));
+        let added = new.iter().filter(|item| !old.contains(item));
+        self.lines
+            .extend(added.map(|item| format!("+ {word} {item}")));
+    }
+
+    /// Adds the lines for two maps. Returns the keys that were removed or changed.
+    fn map<K: Ord + Clone + Display, V: PartialEq>(
+        &mut self,
+        word: &str,
+        old: &BTreeMap<K, V>,
+        new: &BTreeMap<K, V>,
+        fields: impl Fn(&V) -> Fields,
+    ) -> BTreeSet<K> {
+        let mut touched = BTreeSet::new();
+        for (key, was) in old {
+            match new.get(key) {
+                None => self.lines.push(format!("- {word} {key}")),
+                Some(is) if is != was && fields(is) != fields(was) => {
+                    change(
+                        &mut self.lines,
+                        &format!("{word} {key}"),
+                        &fields(was),
+                        &fields(is),
+                    );
+                }
+                Some(_) => continue,
+            }
+            touched.insert(key.clone());
+        }
+        let added = new.keys().filter(|key| !old.contains_key(key));
+        self.lines
+            .extend(added.map(|key| format!("+ {word} {key}")));
+        touched
+    }
 }
 
 /// Makes one line of those that say the same about several extensions in a row.
@@ -595,13 +506,6 @@ fn join_extensions(lines: &mut Vec<String>) {
                 }
             }),
     );
-}
-
-fn set<T: PartialEq + Display + Debug>(lines: &mut Vec<String>, word: &str, old: &[T], new: &[T]) {
-    let gone = old.iter().filter(|item| !new.contains(item));
-    lines.extend(gone.map(|item| format!("- {word} {item}")));
-    let added = new.iter().filter(|item| !old.contains(item));
-    lines.extend(added.map(|item| format!("+ {word} {item}")));
 }
 
 fn change(lines: &mut Vec<String>, name: &str, old: &Fields, new: &Fields) {
