@@ -1,16 +1,6 @@
 //! The reference of the site file, made from the tables of its keys.
 
-use strowger_model::crm::case::appointment::StationSpec;
-use strowger_model::crm::{CaseSpec, FieldSpec, KindSpec};
-use strowger_model::pbx::business_hours::HoursSpec;
-use strowger_model::pbx::parking::ParkSpec;
-use strowger_model::site::{
-    AgentScriptSpec, AgentScriptStep, AgentSpec, CampaignSpec, ClientSpec, CrmSpec, ExtensionSpec,
-    FeatureCodes, FlowSpec, LookupSpec, MailboxOwner, MailboxSpec, MenuSpec, NatSpec, NumberSpec,
-    PauseSpec, Privacy, Provisioning, QueueSpec, RateSpec, RelaxStep, ReportSpec, RingGroupSpec,
-    RoomSpec, RouteSpec, SecureDtmfSpec, SegmentSpec, Site, SyncSpec, Target, TrunkSpec, ValueSpec,
-    WebhookSpec,
-};
+use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, Target};
 
 use super::edit::schema::Section;
 use super::keys::{SiteKey, alternatives};
@@ -53,6 +43,65 @@ struct Reference {
 }
 
 impl Reference {
+    fn section<S: Clone + Default>(
+        &mut self,
+        name: &'static str,
+        meaning: &str,
+        keys: &[&[SiteKey<S>]],
+    ) {
+        self.section_with(name, meaning, keys, &S::default());
+    }
+
+    fn table<S: Clone + Default>(&mut self, keys: &[&[SiteKey<S>]]) {
+        self.table_with(keys, &S::default());
+    }
+
+    /// A section with an example and its keys. `usual` has what holds unless written.
+    fn section_with<S: Clone>(
+        &mut self,
+        name: &'static str,
+        meaning: &str,
+        keys: &[&[SiteKey<S>]],
+        usual: &S,
+    ) {
+        self.sections.push(Section::new(name, keys, usual));
+        self.push_str(&format!("\n## `{name}`\n\n{meaning}\n\n```toml\n{name}\n"));
+        for key in keys.iter().copied().flatten() {
+            let or = if key.instead_of.is_some() {
+                "# or "
+            } else {
+                ""
+            };
+            self.push_str(&format!("{or}{} = {}\n", key.name, key.example));
+        }
+        self.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
+        for key in keys.iter().copied().flatten() {
+            let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
+            self.row(key, &[&form, &without, key.meaning]);
+        }
+    }
+
+    /// The keys of a part of a value, such as a step, each with its example.
+    fn table_with<S: Clone>(&mut self, keys: &[&[SiteKey<S>]], usual: &S) {
+        self.push_str(
+            "\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n",
+        );
+        for key in keys.iter().copied().flatten() {
+            let example = format!("`{} = {}`", key.name, key.example);
+            let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
+            self.row(key, &[&form, &without, &example, key.meaning]);
+        }
+    }
+
+    fn row<S>(&mut self, key: &SiteKey<S>, cells: &[&str]) {
+        #[cfg(test)]
+        self.levels.push(key.level);
+        let name = key.name;
+        let cells = cells.iter().map(|cell| cell.replace('|', "\\|"));
+        let cells = cells.collect::<Vec<_>>().join(" | ");
+        self.push_str(&format!("| `{name}` | {cells} |\n"));
+    }
+
     fn push_str(&mut self, text: &str) {
         self.page.push_str(text);
     }
@@ -63,412 +112,301 @@ fn build() -> Reference {
         page: HEAD.to_owned(),
         ..Reference::default()
     };
-    let site = Site::default();
-    let into = &mut text;
-    section(
-        into,
+    let doc = &mut text;
+    doc.section(
         "[cluster]",
         "Service addresses and failover. See [high availability](../operators/high-availability.md).",
         &[read::CLUSTER],
-        &site,
     );
-    section(
-        into,
+    doc.section(
         "[[network]]",
         "A [separate network](../operators/networks.md), such as a carrier circuit.",
         &[super::network::NETWORK],
-        &Default::default(),
     );
-    section(
-        into,
+    doc.section(
         "[public]",
         "A NAT router in front of all service addresses. Omit it if carriers reach them directly. \
          See [NAT](../operators/nat.md).",
         &[public::PUBLIC],
-        &NatSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[web]",
         "One DNS name for pages, REST API and softphone. See [remote agents](../operators/remote-agents.md).",
         &[super::web::WEB],
-        &Default::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[turn]]",
         "A [TURN server](../operators/remote-agents.md#turn) for agents whose network blocks UDP.",
         &[super::web::TURN],
-        &Default::default(),
     );
-    section(
-        into,
-        "[tenant]",
-        "Company-wide settings.",
-        tables::TENANT,
-        &site,
-    );
-    section(
-        into,
+    doc.section("[tenant]", "Company-wide settings.", tables::TENANT);
+    doc.section(
         "[[extension]]",
         "Extensions and their credentials. See [extensions](../operators/extensions.md).",
         tables::EXTENSION,
-        &ExtensionSpec::default(),
     );
-    section(
-        into,
+    doc.section_with(
         "[[number]]",
         "DIDs and internal numbers. See also [business hours](../operators/business-hours.md).",
         &[read::NUMBER],
         &NumberSpec::new(Target::Queue("main".into())),
     );
-    section(
-        into,
+    doc.section(
         "[[park]]",
         "Parking slots: transfer a call to a slot, then dial the slot from another phone to \
          retrieve it. See [call parking](../operators/call-features.md#call-parking).",
         &[parking::PARK],
-        &ParkSpec::default(),
     );
-    section(
-        into,
+    doc.section_with(
         "[[chat]]",
         "Web chat accounts. See [web chat](../operators/web-chat.md).",
         &[super::account::ACCOUNT, super::chat::CHAT],
         &strowger_model::site::AccountSpec::new(strowger_model::conversation::Medium::Chat),
     );
-    section(
-        into,
+    doc.section(
         "[[page]]",
         "Paging groups. See [paging and intercom](../operators/paging.md).",
         &[super::paging::PAGE],
-        &strowger_model::site::PageSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[transcription]]",
         "Speech-to-text endpoints. See [transcripts](../supervisors/transcripts.md).",
         &[super::transcription::TRANSCRIPTION],
-        &strowger_model::site::TranscriptionSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[keyword]]",
         "Phrases that send a call to review. See [transcripts](../supervisors/transcripts.md).",
         &[super::transcription::KEYWORD],
-        &strowger_model::site::KeywordSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[training]]",
         "Scripts of [training calls](../supervisors/training-calls.md).",
         &[super::training::TRAINING],
-        &strowger_model::site::ScenarioSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[fax]]",
         "Fax lines. See [fax](../operators/fax.md).",
         &[super::fax::FAX],
-        &strowger_model::site::FaxSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[room]]",
         "Dial-in conference rooms. See [conferences](../operators/conferences.md#conference-rooms).",
         &[room::ROOM],
-        &RoomSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[queue]]",
         "Call queues. See [queues](../supervisors/queues.md) and [ACD routing](../supervisors/acd-routing.md).",
         tables::QUEUE,
-        &QueueSpec::default(),
     );
-    into.push_str("\nEach entry in `relax`:\n");
-    table(into, &[centre::STEP], &RelaxStep::default());
-    section(
-        into,
+    doc.push_str("\nEach entry in `relax`:\n");
+    doc.table(&[centre::STEP]);
+    doc.section(
         "[[client]]",
         "An outsourcer's client companies. See [clients](../supervisors/clients.md).",
         tables::CLIENT,
-        &ClientSpec::default(),
     );
-    into.push_str("\nEach entry in `price`:\n");
-    table(into, &[price::PRICE], &price::Price::default());
-    section(
-        into,
+    doc.push_str("\nEach entry in `price`:\n");
+    doc.table(&[price::PRICE]);
+    doc.section(
         "[[ring_group]]",
         "Extensions that ring for one number. See [ring groups](../operators/call-features.md#ring-groups).",
         &[ring_group::RING_GROUP],
-        &RingGroupSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[menu]]",
         "IVR menus (auto attendants). See [IVR](../operators/ivr.md).",
         &[script::MENU],
-        &MenuSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[flow]]",
         "IVR flows, which collect input and branch before routing a call. See [flows](../operators/ivr.md#flows).",
         &[script::FLOW],
-        &FlowSpec::default(),
     );
-    into.push_str(
+    doc.push_str(
         "\n\
          Each entry in `steps` has one action (`play`, `say`, `ask`, `record`, `when`, `hours`, \
          `set`, `look_up`, `bot` or `go`):\n",
     );
-    let steps = &[script::STEP, script::record::KEYS];
-    table(into, steps, &script::FlowStepDraft::default());
-    let server = strowger_model::site::StreamSpec::default();
-    section(
-        into,
+    doc.table(&[script::STEP, script::record::KEYS]);
+    doc.section(
         "[[bot]]",
         "[Voice bots](../integrators/voice-bots.md) for the `bot` step of a flow.",
         super::stream::BOT,
-        &server,
     );
-    section(
-        into,
+    doc.section(
         "[[stream]]",
         "[Listen-only streams](../integrators/voice-bots.md#listen-only-streams) of recorded calls.",
         super::stream::STREAM,
-        &server,
     );
-    section(
-        into,
+    doc.section(
         "[[language]]",
         "Prompt packs: system prompts, numbers, dates and times in another language. See \
          [prompt languages](../operators/prompt-languages.md).",
         &[language::LANGUAGE],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[flow_test]]",
         "IVR tests with a simulated caller. The site file is rejected if a test fails. See \
          [testing](../operators/ivr.md#testing).",
         &[flow_test::FLOW_TEST],
-        &flow_test::FlowTest::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[look_up]]",
         "Lookups (data dips) for IVR flows. See [lookups](../integrators/lookups.md).",
         &[look_up::LOOK_UP],
-        &LookupSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[copy]]",
         "Periodic customer imports. See [CRM sync](../integrators/crm-sync.md).",
         &[copy::COPY],
-        &SyncSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[crm]]",
         "Caller identification from an external CRM, and call write-back. See [external \
          CRM](../integrators/external-crm.md).",
         &[own_crm::CRM],
-        &CrmSpec::default(),
     );
-    section(
-        into,
+    doc.section_with(
         "[[mailbox]]",
         "Voicemail boxes. See [voicemail](../operators/voicemail.md).",
         &[mailbox::MAILBOX],
         &MailboxSpec::for_owner(MailboxOwner::Extension("1001".into())),
     );
-    workplace(into);
-    section(
-        into,
+    workplace(doc);
+    doc.section(
         "[[target]]",
         "KPI goals that are checked daily. See [targets](../supervisors/targets.md).",
         &[super::kpi::TARGET],
-        &strowger_model::targets::TargetSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[canary]]",
         "Gradual release of a menu or flow. See [IVR canaries](../operators/ivr-canary.md).",
         &[super::kpi::CANARY],
-        &strowger_model::targets::canary::CanarySpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[saved_report]]",
         "An SQL query with a chart. See [saved reports](../supervisors/sql.md#saved-reports).",
         &[super::saved_report::SAVED_REPORT],
-        &strowger_model::site::SavedReportSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[report]]",
         "Scheduled reports. See [reports](../supervisors/reports.md#scheduled-reports).",
         &[report::REPORT],
-        &ReportSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[webhook]]",
         "Event delivery over HTTP. See [webhooks](../integrators/webhooks.md).",
         &[webhook::WEBHOOK],
-        &WebhookSpec::default(),
     );
-    connectors(into);
-    section(
-        into,
+    connectors(doc);
+    doc.section(
         "[[credential]]",
         "API keys and OAuth 2. See [outbound authentication](../integrators/credentials.md).",
         &[super::credential::CREDENTIAL],
-        &Default::default(),
     );
-    let agent = AgentSpec::default();
-    section(
-        into,
+    doc.section(
         "[[agent]]",
         "Agents, with their queues and skills.",
         &[centre::AGENT],
-        &agent,
     );
-    section(
-        into,
+    doc.section(
         "[[skill]]",
         "Valid agent skills. If none are declared, any skill name is accepted.",
         &[centre::SKILL],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[team]]",
         "Valid teams. If none are declared, any team name is accepted.",
         &[centre::TEAM],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[pause]]",
         "Not ready reason codes. If any are defined, agents must choose one.",
         &[centre::PAUSE],
-        &PauseSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[hours]]",
         "Weekly schedules; omitted days are closed. See [business hours](../operators/business-hours.md).",
         &[hours::HOURS],
-        &HoursSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[holiday]]",
         "Holidays and other exceptions to business hours.",
         &[crate::holiday::HOLIDAY],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[trunk]]",
         "Trunks to carriers and other PBXs. See [SIP trunks](../operators/sip-trunks.md).",
         tables::TRUNK,
-        &TrunkSpec::default(),
     );
-    let route = RouteSpec::default();
-    section(
-        into,
+    doc.section(
         "[[route]]",
         "Outbound routes. See [outbound routing](../operators/outbound-routing.md).",
         &[super::route::ROUTE],
-        &route,
     );
-    into.push_str("\nA route for all callers:\n\n```toml\n[[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"carrier\"\n```\n");
-    section(
-        into,
+    doc.push_str("\nA route for all callers:\n\n```toml\n[[route]]\nprefix = \"9\"\nstrip = 1\ntrunk = \"carrier\"\n```\n");
+    doc.section(
         "[[rate]]",
         "Outbound call rates, used for [spending limits](../operators/toll-fraud.md#minute-and-spending-limits).",
         &[limit::RATE],
-        &RateSpec::default(),
     );
-    customers(into);
-    section(
-        into,
+    customers(doc);
+    doc.section(
         "[provisioning]",
         "Phone auto-provisioning. See [provisioning](../operators/provisioning.md).",
         &[provisioning::PROVISIONING],
-        &Provisioning::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[contact]]",
         "Shared contacts in the [phonebook](../operators/phonebook.md).",
         &[super::contact::CONTACT],
-        &strowger_model::site::SharedContact::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[phone_model]]",
         "Custom [provisioning templates](../operators/provisioning.md#custom-templates).",
         &[provisioning::PHONE_MODEL],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[codes]",
         "Feature codes; an empty string disables a code. See [call features](../operators/call-features.md).",
         &[codes::CODES],
-        &FeatureCodes::default(),
     );
-    section(
-        into,
+    doc.section(
         "[privacy]",
         "Masking of external numbers and names by role. See [number \
          masking](../operators/gdpr.md#number-masking).",
         &[privacy::PRIVACY],
-        &Privacy::default(),
     );
     text
 }
 
-fn connectors(into: &mut Reference) {
+fn connectors(doc: &mut Reference) {
     use strowger_model::conversation::Medium;
     use strowger_model::site::AccountSpec;
-    section(
-        into,
+    doc.section_with(
         "[[email]]",
         "Mailboxes whose mail is routed to a queue. See [e-mail](../operators/email.md).",
         &[super::account::ACCOUNT, super::email::EMAIL],
         &AccountSpec::new(Medium::Email),
     );
-    into.push_str("\nEach entry in `rules`:\n");
-    table(
-        into,
-        &[super::email_intake::RULE],
-        &strowger_model::site::EmailRule::default(),
-    );
+    doc.push_str("\nEach entry in `rules`:\n");
+    doc.table(&[super::email_intake::RULE]);
     let (common, sms) = (super::account::ACCOUNT, AccountSpec::new(Medium::Sms));
     let (smpp, gateways) =
         super::sms::SMS.split_at(super::sms::SMS.len() - super::sms::GATEWAY_KEYS);
-    section(
-        into,
+    doc.section_with(
         "[[sms]]",
         "SMS accounts. See [SMS](../operators/sms.md).",
         &[common, smpp],
         &sms,
     );
-    into.push_str("\nHTTP gateways take these instead of the SMPP keys:\n");
-    table(into, &[gateways], &sms);
+    doc.push_str("\nHTTP gateways take these instead of the SMPP keys:\n");
+    doc.table_with(&[gateways], &sms);
     // The example has one protocol; typed edits need the keys of all.
-    into.sections.pop();
-    into.sections
+    doc.sections.pop();
+    doc.sections
         .push(Section::new("[[sms]]", &[common, super::sms::SMS], &sms));
-    section(
-        into,
+    doc.section_with(
         "[[connector]]",
         "Bridges to other messengers. See the [connector API](../integrators/connector-api.md).",
         &[super::account::ACCOUNT, super::connector::CONNECTOR],
@@ -477,190 +415,110 @@ fn connectors(into: &mut Reference) {
 }
 
 /// The sections about what is known of customers.
-fn customers(into: &mut Reference) {
-    section(
-        into,
+fn customers(doc: &mut Reference) {
+    doc.section(
         "[[tier]]",
         "Queue treatment by customer tier. See [VIP tiers](../supervisors/segments.md#vip-tiers).",
         &[standing::TIER],
-        &standing::Tier::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[field]]",
         "Custom customer fields. See [fields](../supervisors/customers.md#fields).",
         &[kinds::FIELD],
-        &FieldSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[kind]]",
         "Custom record types. See [record types](../supervisors/customers.md#record-types).",
         &[kinds::KIND],
-        &KindSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[case]]",
         "Case types, such as complaints. See [cases](../supervisors/cases.md).",
         &[cases::CASE],
-        &CaseSpec::default(),
     );
-    into.push_str("\nEach entry in `actions`:\n");
-    table(into, &[super::case_actions::ACTION], &Default::default());
-    section(
-        into,
+    doc.push_str("\nEach entry in `actions`:\n");
+    doc.table(&[super::case_actions::ACTION]);
+    doc.section(
         "[[station]]",
         "Service stations with bookable slots. See [appointments](../supervisors/appointments.md).",
         &[super::station::STATION],
-        &StationSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[value]]",
         "Per-customer metrics, such as total spend. See [computed \
          values](../supervisors/segments.md#computed-values).",
         &[standing::VALUE],
-        &ValueSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[segment]]",
         "Customer segments. See [segments](../supervisors/segments.md).",
         &[standing::SEGMENT],
-        &SegmentSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[campaign]]",
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
         &[campaign::CAMPAIGN, super::dialer::DIALER],
-        &CampaignSpec::default(),
     );
     // These keys exclude each other, so they are no part of the section's example.
-    let keys = [
-        campaign::CAMPAIGN,
-        super::dialer::DIALER,
-        campaign_content::CONTENT,
-    ];
-    into.sections.pop();
-    into.sections.push(Section::new(
+    doc.sections.pop();
+    doc.sections.push(Section::new(
         "[[campaign]]",
-        &keys,
+        tables::CAMPAIGN,
         &CampaignSpec::default(),
     ));
-    into.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
-    table(into, &[campaign_content::CONTENT], &CampaignSpec::default());
-    into.push_str("\nEach entry in `variants`:\n");
-    table(
-        into,
+    doc.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
+    doc.table(&[campaign_content::CONTENT]);
+    doc.push_str("\nEach entry in `variants`:\n");
+    doc.table_with(
         &[campaign_content::VARIANT],
         &campaign_content::default_variant(),
     );
 }
 
 /// The sections about what agents see beside a call.
-fn workplace(into: &mut Reference) {
-    section(
-        into,
+fn workplace(doc: &mut Reference) {
+    doc.section(
         "[[outcome]]",
         "Call outcomes (disposition codes). See [outcomes](../supervisors/outcomes.md).",
         &[workplace::OUTCOME],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[script]]",
         "Scripts that guide agents through a call. See [agent scripts](../supervisors/agent-scripts.md).",
         &[workplace::GUIDE],
-        &AgentScriptSpec::default(),
     );
-    into.push_str(
+    doc.push_str(
         "\nEach entry in `steps` (its `choices` each have a `label` and the next step in `go`):\n",
     );
-    table(into, &[workplace::GUIDE_STEP], &AgentScriptStep::default());
-    section(
-        into,
+    doc.table(&[workplace::GUIDE_STEP]);
+    doc.section(
         "[[scorecard]]",
         "Evaluation forms for [quality reviews](../supervisors/quality.md).",
         &[super::quality::SCORECARD],
-        &Default::default(),
     );
-    into.push_str("\nEach entry in `criteria`:\n");
-    table(into, &[super::quality::CRITERION], &Default::default());
-    section(
-        into,
+    doc.push_str("\nEach entry in `criteria`:\n");
+    doc.table(&[super::quality::CRITERION]);
+    doc.section(
         "[[sampling]]",
         "Rules that [select contacts for review](../supervisors/quality.md#sampling).",
         &[super::quality::SAMPLING],
-        &Default::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[faq]]",
         "A searchable [FAQ](../supervisors/agent-scripts.md#faq) for agents.",
         &[workplace::FAQ],
-        &(),
     );
-    section(
-        into,
+    doc.section(
         "[[secret]]",
         "Sensitive input, such as a card number, that agents can request during a call. See \
          [secure DTMF capture](../supervisors/secure-dtmf.md).",
         &[secret::SECRET],
-        &SecureDtmfSpec::default(),
     );
-    section(
-        into,
+    doc.section(
         "[[city]]",
         "City names by number prefix. Major cities in China and Germany are built in.",
         &[workplace::CITY],
-        &(),
     );
-}
-
-/// A section with an example and its keys. `usual` has what holds unless written.
-fn section<S: Clone>(
-    text: &mut Reference,
-    name: &'static str,
-    meaning: &str,
-    keys: &[&[SiteKey<S>]],
-    usual: &S,
-) {
-    text.sections.push(Section::new(name, keys, usual));
-    text.push_str(&format!("\n## `{name}`\n\n{meaning}\n\n```toml\n{name}\n"));
-    for key in keys.iter().copied().flatten() {
-        let or = if key.instead_of.is_some() {
-            "# or "
-        } else {
-            ""
-        };
-        text.push_str(&format!("{or}{} = {}\n", key.name, key.example));
-    }
-    text.push_str("```\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
-    for key in keys.iter().copied().flatten() {
-        let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
-        row(text, key, &[&form, &without, key.meaning]);
-    }
-}
-
-/// The keys of a part of a value, such as a step, each with its example.
-fn table<S: Clone>(text: &mut Reference, keys: &[&[SiteKey<S>]], usual: &S) {
-    text.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
-    for key in keys.iter().copied().flatten() {
-        let example = format!("`{} = {}`", key.name, key.example);
-        let (form, without) = (key.describe_type(usual), unless_written(keys, key, usual));
-        row(text, key, &[&form, &without, &example, key.meaning]);
-    }
-}
-
-fn row<S>(text: &mut Reference, key: &SiteKey<S>, cells: &[&str]) {
-    #[cfg(test)]
-    text.levels.push(key.level);
-    let name = key.name;
-    let cells = cells.iter().map(|cell| cell.replace('|', "\\|"));
-    let cells = cells.collect::<Vec<_>>().join(" | ");
-    text.push_str(&format!("| `{name}` | {cells} |\n"));
 }
 
 /// The value that holds without this key, which `usual` has, or the keys that must be there then.
