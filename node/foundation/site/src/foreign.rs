@@ -1,460 +1,361 @@
 //! Names that people know from other exchanges, such as Asterisk, FreePBX and FreeSWITCH. The message about
 //! such a key says how it is written here.
 
-/// A section, names that something has there elsewhere, with blanks between them, and what to write
-/// instead.
-type Row = (&'static str, &'static str, &'static str);
+/// Space-separated names that something has elsewhere, and what to write instead.
+type Row = (&'static str, &'static str);
 
 /// The whole file, as messages name it.
 const FILE: &str = "the site file";
 
-const ROWS: &[Row] = &[
+const SECTIONS: &[(&str, &[Row])] = &[
+    (FILE, TOP_LEVEL),
+    ("[cluster]", CLUSTER),
+    ("[tenant]", TENANT),
+    ("[[extension]]", EXTENSION),
+    ("[[number]]", NUMBER),
+    ("[[queue]]", QUEUE),
+    ("[[agent]]", AGENT),
+    ("[[ring_group]]", RING_GROUP),
+    ("[[menu]]", MENU),
+    ("[[mailbox]]", MAILBOX),
+    ("[[room]]", ROOM),
+    ("[[park]]", PARK),
+    ("[[hours]]", HOURS),
+    ("[[trunk]]", TRUNK),
+    ("[[route]]", ROUTE),
+];
+
+const TOP_LEVEL: &[Row] = &[
     (
-        FILE,
         "exten endpoint endpoints user users sip pjsip device devices peers",
         "use [[extension]], with `range` or `file`",
     ),
     (
-        FILE,
         "gateway gateways provider providers carrier carriers peer registration",
         "write [[trunk]]",
     ),
     (
-        FILE,
         "did dids inbound inbound_route inbound_routes incoming",
         "use [[number]], with `target`",
     ),
     (
-        FILE,
         "outbound outbound_route outbound_routes outgoing dialplan context",
         "use [[route]], with `prefix` and `trunk`",
     ),
     (
-        FILE,
         "ivr ivrs auto_attendant autoattendant digital_receptionist",
         "use [[menu]], with `keys`",
     ),
     (
-        FILE,
         "voicemail voicemails voice_mail voicebox",
         "write [[mailbox]]",
     ),
     (
-        FILE,
         "conference conferences confbridge meetme",
         "use [[room]], with `number`",
     ),
     (
-        FILE,
         "parking parkinglot parking_lot parkedcalls valet",
         "use [[park]], with `range`",
     ),
     (
-        FILE,
         "ringgroup ringgroups hunt_group huntgroup group groups",
         "use [[ring_group]], with `members`",
     ),
     (
-        FILE,
         "time_condition timecondition time_conditions time_group schedule opening_hours",
         "use [[hours]], with `mon` to `sun`",
     ),
     (
-        FILE,
         "general globals global settings",
         "write [tenant] or [cluster]",
     ),
+];
+
+const CLUSTER: &[Row] = &[(
+    "address addresses ip bind bindaddr listen vip virtual_ip sip_ip externip",
+    "use `service_addresses`; for NAT, use [public]",
+)];
+
+const TENANT: &[Row] = &[
+    ("realm sip_domain fromdomain", "use `domain`"),
+    ("tz time_zone zone", "use `timezone`"),
     (
-        "[cluster]",
-        "address addresses ip bind bindaddr listen vip virtual_ip sip_ip externip",
-        "use `service_addresses`; for NAT, use [public]",
-    ),
-    ("[tenant]", "realm sip_domain fromdomain", "use `domain`"),
-    ("[tenant]", "tz time_zone zone", "use `timezone`"),
-    (
-        "[tenant]",
         "country_code countrycode tonezone loadzone",
         "use `country`",
     ),
-    ("[tenant]", "area_code areacode city_code", "use `area`"),
+    ("area_code areacode city_code", "use `area`"),
     (
-        "[tenant]",
         "moh musicclass musiconhold mohsuggest hold_music",
         "use `music`",
     ),
     (
-        "[tenant]",
         "caller_id callerid cid outboundcid outbound_cid outbound_caller_id",
         "set `caller_id = \"+4930123450\"` in the [[trunk]]; an [[extension]] can override it \
          with its own `caller_id`",
     ),
+    ("emergency_number emergency_numbers", "use `emergency`"),
+];
+
+const EXTENSION: &[Row] = &[
     (
-        "[tenant]",
-        "emergency_number emergency_numbers",
-        "use `emergency`",
-    ),
-    (
-        "[[extension]]",
         "secret password pass passwd auth_password md5secret",
         "remove it: passwords are generated when the site file is applied. To supply your own, \
          set `file = \"users.csv\"`",
     ),
     (
-        "[[extension]]",
         "number extension exten ext id user username defaultuser account",
         "use `range`, even for a single extension",
     ),
     (
-        "[[extension]]",
         "callerid display_name displayname fullname label effective_caller_id_name",
         "use `name` for the display name and `caller_id` for the outbound caller ID",
     ),
     (
-        "[[extension]]",
         "outboundcid outbound_cid outbound_caller_id cid effective_caller_id_number",
         "use `caller_id`",
     ),
     (
-        "[[extension]]",
         "host ip address aors",
         "remove it for phones that register; for static devices, use `contact`",
     ),
     (
-        "[[extension]]",
         "callgroup pickupgroup call_group pickup_group namedpickupgroup",
         "use `pickup`",
     ),
     (
-        "[[extension]]",
         "call_limit call-limit busylevel max_calls device_state_busy_at",
         "use `calls_out` to limit outbound calls, and `call_waiting = false` for one call at a time",
     ),
+    ("encryption media_encryption srtp tls", "use `secure`"),
+    ("qualify qualify_frequency qualifyfreq", "use `qualify_s`"),
     (
-        "[[extension]]",
-        "encryption media_encryption srtp tls",
-        "use `secure`",
-    ),
-    (
-        "[[extension]]",
-        "qualify qualify_frequency qualifyfreq",
-        "use `qualify_s`",
-    ),
-    (
-        "[[extension]]",
         "mailbox voicemail email vm",
         "add a [[mailbox]] with `extension` and `email`",
     ),
     (
-        "[[extension]]",
         "context type nat transport allow disallow codecs dtmfmode dtmf_mode",
         "remove it: this setting is not needed",
     ),
+];
+
+const NUMBER: &[Row] = &[
     (
-        "[[number]]",
         "did ddi extension exten pattern did_number",
         "use `number`, or `range` for several",
     ),
     (
-        "[[number]]",
         "destination dest goto to route queue action ring",
         "use `target`, such as `target = \"queue:main\"`",
     ),
     (
-        "[[number]]",
         "time_condition timecondition schedule time_group",
         "use `hours`, and `closed` for the after-hours destination",
     ),
+    ("announcement welcome message", "use `greeting`"),
+];
+
+const QUEUE: &[Row] = &[
     (
-        "[[number]]",
-        "announcement welcome message",
-        "use `greeting`",
-    ),
-    (
-        "[[queue]]",
         "member members agent agents static_agents tier tiers",
         "list the queue in `queues` of each [[agent]]",
     ),
     (
-        "[[queue]]",
         "timeout ring_time ringtime ring_timeout agent_timeout",
         "use `ring_s`",
     ),
     (
-        "[[queue]]",
         "musicclass musiconhold moh music_class moh-sound moh_sound hold_music",
         "use `music`",
     ),
     (
-        "[[queue]]",
         "wrapuptime wrap_up_time wrapup wrap-up-time wrap_up_s",
         "use `wrap_s`",
     ),
     (
-        "[[queue]]",
         "maxwait max_wait max_wait_time max-wait-time queue_timeout",
         "use `max_wait_s`, and `overflow` for the destination",
     ),
     (
-        "[[queue]]",
         "maxlen max_len max_callers maxcallers",
         "use `max_length`, and `overflow` for the destination",
     ),
     (
-        "[[queue]]",
         "joinempty leavewhenempty join_empty max-wait-time-with-no-agent",
         "use `no_agents` to set the destination when the queue is unstaffed",
     ),
     (
-        "[[queue]]",
         "announce_frequency announce-frequency periodic-announce-frequency announce-position",
         "use `announce_s` and `announce_position`",
     ),
     (
-        "[[queue]]",
         "announce-holdtime announce_holdtime holdtime",
         "use `announce_wait`",
     ),
-    ("[[queue]]", "servicelevel service_level sla", "use `sl_s`"),
-    ("[[queue]]", "ringstrategy ring_strategy", "use `strategy`"),
+    ("servicelevel service_level sla", "use `sl_s`"),
+    ("ringstrategy ring_strategy", "use `strategy`"),
     (
-        "[[queue]]",
         "number extension exten",
         "add a [[number]] with `target = \"queue:NAME\"`",
     ),
-    ("[[agent]]", "queue", "use `queues`, a list"),
+];
+
+const AGENT: &[Row] = &[
+    ("queue", "use `queues`, a list"),
+    ("number ext exten phone interface device", "use `extension`"),
     (
-        "[[agent]]",
-        "number ext exten phone interface device",
-        "use `extension`",
-    ),
-    (
-        "[[agent]]",
         "password pin secret code",
         "remove it: agents sign in by dialling *11",
     ),
     (
-        "[[agent]]",
         "penalty level priority",
         "use `skills`, and set the required skills in the [[queue]]",
     ),
+    ("wrapuptime wrap_up_time wrap-up-time", "use `wrap_s`"),
+];
+
+const RING_GROUP: &[Row] = &[
     (
-        "[[agent]]",
-        "wrapuptime wrap_up_time wrap-up-time",
-        "use `wrap_s`",
-    ),
-    (
-        "[[ring_group]]",
         "extensions extension extension_list grplist list users member",
         "use `members`",
     ),
+    ("number grpnum exten", "use `numbers`, a list"),
+    ("strategy ringstrategy ring_strategy order", "use `ring`"),
+    ("timeout ring_time grptime ringtime", "use `ring_s`"),
     (
-        "[[ring_group]]",
-        "number grpnum exten",
-        "use `numbers`, a list",
-    ),
-    (
-        "[[ring_group]]",
-        "strategy ringstrategy ring_strategy order",
-        "use `ring`",
-    ),
-    (
-        "[[ring_group]]",
-        "timeout ring_time grptime ringtime",
-        "use `ring_s`",
-    ),
-    (
-        "[[ring_group]]",
         "destination no_answer failover fallback overflow postdest target",
         "use `otherwise`",
     ),
+];
+
+const MENU: &[Row] = &[
+    ("options entries entry digits choices", "use `keys`"),
     (
-        "[[menu]]",
-        "options entries entry digits choices",
-        "use `keys`",
-    ),
-    (
-        "[[menu]]",
         "announcement greeting message prompt sound greet_long greet-long",
         "use `play` for an audio file, or `say` for TTS",
     ),
-    ("[[menu]]", "timeout digit_timeout", "use `wait_s`"),
+    ("timeout digit_timeout", "use `wait_s`"),
     (
-        "[[menu]]",
         "retries invalid_retries max_failures max-failures loops",
         "use `tries`",
     ),
     (
-        "[[menu]]",
         "invalid invalid_destination timeout_destination default fallback",
         "use `otherwise`",
     ),
+];
+
+const MAILBOX: &[Row] = &[
+    ("password secret vm_password vm-password code", "use `pin`"),
+    ("mail email_address vm_mailto mailto", "use `email`"),
+    ("number mailbox box user ext", "use `extension`, or `queue`"),
+];
+
+const ROOM: &[Row] = &[
+    ("conference room name extension exten", "use `number`"),
+    ("password userpin user_pin secret code", "use `pin`"),
+    ("adminpin admin_pin leader_pin", "use `moderator_pin`"),
+    ("leader_wait wait_marked", "use `wait_for_moderator`"),
+    ("leader_leave end_marked", "use `end_with_moderator`"),
+    ("max_members maxusers max_users limit", "use `people`"),
+];
+
+const PARK: &[Row] = &[
+    ("parkpos slots slot positions numbers", "use `range`"),
+    ("parkext lot", "use `number`"),
+    ("parkingtime timeout parking_time", "use `return_s`"),
+];
+
+const HOURS: &[Row] = &[
     (
-        "[[mailbox]]",
-        "password secret vm_password vm-password code",
-        "use `pin`",
-    ),
-    (
-        "[[mailbox]]",
-        "mail email_address vm_mailto mailto",
-        "use `email`",
-    ),
-    (
-        "[[mailbox]]",
-        "number mailbox box user ext",
-        "use `extension`, or `queue`",
-    ),
-    (
-        "[[room]]",
-        "conference room name extension exten",
-        "use `number`",
-    ),
-    (
-        "[[room]]",
-        "password userpin user_pin secret code",
-        "use `pin`",
-    ),
-    (
-        "[[room]]",
-        "adminpin admin_pin leader_pin",
-        "use `moderator_pin`",
-    ),
-    (
-        "[[room]]",
-        "leader_wait wait_marked",
-        "use `wait_for_moderator`",
-    ),
-    (
-        "[[room]]",
-        "leader_leave end_marked",
-        "use `end_with_moderator`",
-    ),
-    (
-        "[[room]]",
-        "max_members maxusers max_users limit",
-        "use `people`",
-    ),
-    (
-        "[[park]]",
-        "parkpos slots slot positions numbers",
-        "use `range`",
-    ),
-    ("[[park]]", "parkext lot", "use `number`"),
-    (
-        "[[park]]",
-        "parkingtime timeout parking_time",
-        "use `return_s`",
-    ),
-    (
-        "[[hours]]",
         "monday tuesday wednesday thursday friday saturday sunday days times",
         "use `mon` to `sun`, such as `mon = \"09:00-17:00\"`",
     ),
-    ("[[hours]]", "tz time_zone", "use `timezone`"),
-    ("[[trunk]]", "outboundproxy sbc", "use `outbound_proxy`"),
+    ("tz time_zone", "use `timezone`"),
+];
+
+const TRUNK: &[Row] = &[
+    ("outboundproxy sbc", "use `outbound_proxy`"),
     (
-        "[[trunk]]",
         "host hostname server sip_server proxy gateway peer address ip contact \
          domain",
         "set `destinations = [\"sip:HOST\"]`, or `registrar = \"sip:HOST\"` if the carrier requires registration",
     ),
     (
-        "[[trunk]]",
         "port",
         "append it to the host, as in `destinations = [\"sip:HOST:5060\"]`",
     ),
     (
-        "[[trunk]]",
         "username user_name defaultuser account fromuser from_user from-user client_uri",
         "use `user`",
     ),
     (
-        "[[trunk]]",
         "authuser auth_user auth_username auth-username auth_id",
         "use `login`",
     ),
     (
-        "[[trunk]]",
         "password secret pass passwd auth_password remotesecret",
         "put the password in a file and set `password_file`",
     ),
     (
-        "[[trunk]]",
         "register registration register_string",
         "set `auth = \"register\"` with `registrar`, `user` and `password_file`",
     ),
     (
-        "[[trunk]]",
         "callerid cid outboundcid outbound_cid caller_id_number",
         "use `caller_id`",
     ),
     (
-        "[[trunk]]",
         "caller-id-in-from caller_id_in_from",
         "set `from = \"caller\"`, or `from = \"account\"`",
     ),
     (
-        "[[trunk]]",
         "maxchans max_channels maxchannels call_limit call-limit max_calls lines",
         "use `channels`",
     ),
     (
-        "[[trunk]]",
         "allow disallow codec codec_prefs codec-prefs",
         "use `codecs`",
     ),
+    ("dtmfmode dtmf_mode dtmf dtmf-type", "use `keys`"),
     (
-        "[[trunk]]",
-        "dtmfmode dtmf_mode dtmf dtmf-type",
-        "use `keys`",
-    ),
-    (
-        "[[trunk]]",
         "qualify qualify_frequency qualifyfreq ping options",
         "use `qualify_s`",
     ),
     (
-        "[[trunk]]",
         "permit match acl allowed_ips cidr networks",
         "use `sources`",
     ),
     (
-        "[[trunk]]",
         "expiry expiration expires expire_seconds expire-seconds",
         "use `expires_s`",
     ),
     (
-        "[[trunk]]",
         "context nat insecure directmedia direct_media canreinvite",
         "remove it: [[number]] routes inbound calls, and the rest is automatic",
     ),
     (
-        "[[trunk]]",
         "type",
         "set `auth = \"register\"` if the carrier requires registration; otherwise remove it",
     ),
     (
-        "[[trunk]]",
         "transport",
         "append it to the host, as in `registrar = \"sip:HOST;transport=tcp\"`",
     ),
+    ("prepend dial_out_prefix prefix", "use `dial_prefix`"),
+];
+
+const ROUTE: &[Row] = &[
     (
-        "[[trunk]]",
-        "prepend dial_out_prefix prefix",
-        "use `dial_prefix`",
-    ),
-    (
-        "[[route]]",
         "pattern match_pattern dial_pattern dial_patterns match expression exten number",
         "use `patterns`, or `prefix` for the leading digits",
     ),
     (
-        "[[route]]",
         "gateway carrier provider trunk_sequence destination",
         "use `trunk`",
     ),
-    ("[[route]]", "strip_digits stripped remove", "use `strip`"),
+    ("strip_digits stripped remove", "use `strip`"),
     (
-        "[[route]]",
         "add callerid",
         "use `prepend`, `extensions`, or `caller_id` in the [[trunk]]",
     ),
@@ -463,10 +364,11 @@ const ROWS: &[Row] = &[
 /// How something is written here that other exchanges call `key` in such a section.
 pub(super) fn equivalent_key(section: &str, key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase();
-    let mut rows = ROWS.iter();
+    let (_, rows) = SECTIONS.iter().find(|(name, _)| *name == section)?;
     let found = rows
-        .find(|(place, names, _)| *place == section && names.split(' ').any(|name| name == key));
-    found.map(|(_, _, ours)| *ours)
+        .iter()
+        .find(|(names, _)| names.split(' ').any(|name| name == key));
+    found.map(|(_, ours)| *ours)
 }
 
 #[cfg(test)]
@@ -498,7 +400,10 @@ mod tests {
     fn advice_names_what_there_is() {
         let known = known();
         let mut seen = BTreeSet::new();
-        for (section, names, ours) in ROWS {
+        let rows = SECTIONS.iter().flat_map(|(section, rows)| {
+            rows.iter().map(move |(names, ours)| (section, names, ours))
+        });
+        for (section, names, ours) in rows {
             let own = known.get(*section).expect(section);
             for name in names.split(' ') {
                 assert!(!own.contains(name), "{section} has {name}");
