@@ -60,7 +60,7 @@ impl Engine {
             writer.put_bytes(Table::CdrByCall, &cdr.call.0.to_be_bytes(), target);
         }
         for recording in &batch.recordings {
-            writer.put_recording(&recording);
+            writer.put_recording(recording);
             self.queue_transcript(&mut writer, recording);
         }
         for span in &batch.agent_spans {

@@ -5,7 +5,7 @@
 
 mod attachment;
 pub mod connector;
-mod email;
+pub(crate) mod email;
 mod inbound;
 pub mod limits;
 pub mod messenger;

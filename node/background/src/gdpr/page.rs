@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
 
-use crate::escape_html;
+use crate::channels::email::html;
 
 /// Fields that make up the line of a thing, in this order.
 const LINE: [&str; 18] = [
@@ -131,7 +131,7 @@ impl<'a, W: Write> Page<'a, W> {
             let local = moment.to_zoned(self.zone.clone());
             return write!(self.out, "{}", local.strftime("%Y-%m-%d %H:%M:%S"));
         }
-        self.out.write_all(escape_html(text).as_bytes())
+        self.out.write_all(html::escape(text).as_bytes())
     }
 }
 

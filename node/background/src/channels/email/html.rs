@@ -7,7 +7,6 @@ use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 
 use super::mime::Body;
 use crate::channels::limits;
-use crate::escape_html;
 
 const BLOCKS: &[&str] = &[
     "blockquote",
@@ -80,6 +79,13 @@ pub(super) fn sanitise(source: &str, mut image_name: impl FnMut(&str) -> Option<
     }
 }
 
+pub(crate) fn escape(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
+}
+
 impl Output {
     fn start(
         &mut self,
@@ -132,7 +138,7 @@ impl Output {
         self.html += &match &link {
             Some(url) => format!(
                 r#"<a href="{}" target="_blank" rel="noopener noreferrer">"#,
-                escape_html(url)
+                escape(url)
             ),
             None => format!("<{name}>"),
         };
@@ -158,7 +164,7 @@ impl Output {
 
     fn characters(&mut self, text: &str) {
         let text = text.replace('\0', "");
-        self.html += &escape_html(&text);
+        self.html += &escape(&text);
         let [is_preformatted, is_quoted] =
             ["pre", "blockquote"].map(|wanted| self.open.iter().any(|(name, _)| *name == wanted));
         for letter in text.chars() {

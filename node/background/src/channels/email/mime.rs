@@ -452,7 +452,7 @@ fn join(parts: &[Body]) -> Body {
     let markup = |part: &Body| {
         part.html
             .clone()
-            .unwrap_or_else(|| format!("<pre>{}</pre>", crate::escape_html(&part.text)))
+            .unwrap_or_else(|| format!("<pre>{}</pre>", html::escape(&part.text)))
     };
     let has_html = parts.iter().any(|part| part.html.is_some());
     let fits = texts.iter().map(|text| text.len()).sum::<usize>() <= limits::HTML_BYTES;

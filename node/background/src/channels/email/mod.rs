@@ -8,7 +8,7 @@ mod compose;
 mod cursor;
 mod dates;
 mod encoding;
-mod html;
+pub(crate) mod html;
 mod imap;
 mod import;
 mod mailbox;

@@ -13,23 +13,23 @@ mod encoding;
 mod header;
 pub mod lead_status;
 pub mod limits;
+mod mapped;
 mod notation;
 pub mod number;
 pub mod pbx;
 mod raw;
 mod schema;
 mod source;
-mod table;
 mod vcard;
 mod workbook;
 
 use std::fmt;
 
+pub use self::mapped::{Column, Options, REJECT_COLUMNS, Row, Table};
 pub use self::notation::Locale;
 pub use self::raw::RawTable;
 pub use self::schema::{CellFormat, Field, Schema, fold};
 pub use self::source::Source;
-pub use self::table::{Column, Options, REJECT_COLUMNS, Row, Table};
 
 /// Why a whole table cannot be read. A problem with one row is in [`Row::error`].
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@ pub use self::snapshot::Snapshot;
 use crate::call::cdr_search::{ended_before, ended_since, scan_from};
 use crate::error::ApiError;
 use crate::limits::PAGE_MAX;
-use crate::security::access_scope::{event_id, text_field};
+use crate::security::access_scope::event_id;
 use crate::security::principal::Principal;
 use crate::view::acd::agent_name;
 
@@ -335,7 +335,7 @@ impl Member {
         event: &EventRow,
         permanent: &BTreeSet<QueueName>,
     ) -> Vec<(QueueName, &'static str, String)> {
-        let text = |name: &str| text_field(event, name).unwrap_or_default();
+        let text = |name: &str| event.text(name).unwrap_or_default();
         let (before, old_pause) = (self.queues(permanent), self.pause.clone());
         let old_queue_pauses = self.queue_pauses.clone();
         if matches!(event.kind.as_str(), "agent.membership" | "agent.lent") {

@@ -9,7 +9,6 @@ use strowger_model::ports::{Row, RowsRead, Table};
 use strowger_model::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::reverse_scan::ReverseScan;
-use strowger_service::security::access_scope::text_field;
 
 use crate::limits;
 
@@ -61,7 +60,7 @@ fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
     if event.kind != "login.failed" {
         return None;
     }
-    let (account, source) = (text_field(event, "account")?, text_field(event, "source")?);
+    let (account, source) = (event.text("account")?, event.text("source")?);
     let seconds = now.since(event.at) / 1_000;
     let words = format!("wrong password {seconds} s ago from {source}");
     Some((account.to_owned(), words))

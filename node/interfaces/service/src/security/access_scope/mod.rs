@@ -581,13 +581,6 @@ pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<It
     tenants.filter_map(move |tenant| state.agents.get(&(tenant.clone(), id.clone())))
 }
 
-pub fn text_field<'e>(event: &'e EventRow, wanted: &str) -> Option<&'e str> {
-    event.fields.iter().find_map(|(name, value)| match value {
-        Value::Text(text) if name == wanted => Some(text.as_str()),
-        _ => None,
-    })
-}
-
 /// The last events of calls and callbacks.
 const LAST_EVENTS: [&str; 4] = [
     "call.ended",
@@ -679,7 +672,7 @@ impl EventScopeFilter {
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
         }
-        if is_hidden && text_field(&event, "code") == Some(code::AGENT_HELP) {
+        if is_hidden && event.text("code") == Some(code::AGENT_HELP) {
             for (_, value) in &mut event.fields {
                 if let Value::Text(text) = value {
                     strip_help_text(text);
@@ -703,7 +696,7 @@ impl EventScopeFilter {
     /// True unless the event with this id concerns another holder of a name.
     fn is_in_tenure(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
-        let text = |name: &str| text_field(event, name);
+        let text = |name: &str| event.text(name);
         let sees =
             |kind, name: Option<&str>| name.is_none_or(|name| scope.sees_name_at(kind, name, id));
         let is_of_agent = event.kind.starts_with("agent.");
@@ -743,7 +736,7 @@ impl EventScopeFilter {
         {
             return false;
         }
-        let field = |name: &str| text_field(event, name);
+        let field = |name: &str| event.text(name);
         match family {
             "agent"
                 if self.scope.is_client_scope()
