@@ -15,7 +15,7 @@ use crate::error::StoreError;
 use crate::limits;
 use crate::raft::{InternalCommand, InternalReply};
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, verify_checksum};
+use crate::store::{Family, Store, decode, encode};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Token")]
@@ -120,7 +120,7 @@ pub fn pending_joins(
 }
 
 /// A token with its key.
-type Kept = (Box<[u8]>, JoinTokenRow);
+type Kept = (Vec<u8>, JoinTokenRow);
 
 fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
     let prefix = keys::internal_row(group, b"token/");
@@ -128,16 +128,9 @@ fn tokens(store: &Store, group: GroupId) -> Result<Vec<Kept>, StoreError> {
     if let Some(end) = keys::after_prefix(&prefix) {
         options.set_iterate_upper_bound(end);
     }
-    let mode = rocksdb::IteratorMode::From(&prefix, rocksdb::Direction::Forward);
-    let family = store.family(Family::State);
-    let mut found = Vec::new();
-    for item in store.db().iterator_cf_opt(family, options, mode) {
-        let (key, sealed) = item?;
-        let value = verify_checksum(Family::State, &key, sealed.into_vec())?;
-        let token: JoinTokenRow = decode("join token", &value)?;
-        found.push((key, token));
-    }
-    Ok(found)
+    let rows = store.scan(Family::State, options, &prefix, rocksdb::Direction::Forward);
+    rows.map(|row| row.and_then(|(key, value)| Ok((key, decode("join token", &value)?))))
+        .collect()
 }
 
 struct Desk<'a> {
@@ -177,10 +170,12 @@ impl Desk<'_> {
         wish: Option<NodeNumber>,
     ) -> Result<InternalReply, StoreError> {
         let key = token_key(self.group, hash);
-        let Some(value) = self.store.read(Family::State, &key)? else {
+        let Some(mut token) = self
+            .store
+            .load::<JoinTokenRow>(Family::State, &key, "join token")?
+        else {
             return Ok(InternalReply::Wrong);
         };
-        let mut token: JoinTokenRow = decode("join token", &value)?;
         if let Some((used_by, node)) = token.used {
             // The same newcomer asks again because our answer was lost. It is still admitted.
             let same = used_by == *key_hash;

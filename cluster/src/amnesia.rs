@@ -22,7 +22,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use openraft::type_config::async_runtime::watch::WatchReceiver;
-use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use strowger_supervisor::task;
@@ -33,7 +32,7 @@ use crate::error::{CallError, StoreError};
 use crate::event::FenceReason;
 use crate::limits;
 use crate::raft::{LogId, Vote};
-use crate::store::{Family, Store, decode, encode, keys};
+use crate::store::{Family, Store, encode, keys};
 
 use crate::transport::wire::StreamKind;
 
@@ -97,10 +96,11 @@ impl HighWaterMark {
 
 /// The highest position of `node` that this node has stored.
 fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<HighWaterMark>, StoreError> {
-    match store.read(Family::Local, &keys::peer_position(node))? {
-        Some(value) => decode("last known peer state", &value).map(Some),
-        None => Ok(None),
-    }
+    store.load(
+        Family::Local,
+        &keys::peer_position(node),
+        "last known peer state",
+    )
 }
 
 /// The highest incarnation and vote of `node` that this node has seen.
@@ -117,11 +117,8 @@ pub(crate) fn last_seen(
 /// # Errors
 /// [`StoreError`] when the store cannot be read.
 pub fn stored_fence(store: &Store) -> Result<Option<FenceReason>, StoreError> {
-    let Some(value) = store.read(Family::Local, keys::FORGOT)? else {
-        return Ok(None);
-    };
-    let (incarnation, index) = decode("data loss marker", &value)?;
-    Ok(Some(FenceReason::Forgot { incarnation, index }))
+    let marker = store.load(Family::Local, keys::FORGOT, "data loss marker")?;
+    Ok(marker.map(|(incarnation, index)| FenceReason::Forgot { incarnation, index }))
 }
 
 impl Core {
@@ -200,11 +197,8 @@ impl Core {
         if known == Some(furthest) {
             return Ok(());
         }
-        let mut batch = WriteBatch::default();
-        let key = keys::peer_position(node);
         self.store
-            .put(&mut batch, Family::Local, &key, &encode(&furthest));
-        self.store.write(batch, sync)
+            .write_local(&keys::peer_position(node), &encode(&furthest), sync)
     }
 
     /// Stores the position of a peer that answered. A node that has just joined has no other
@@ -250,10 +244,7 @@ impl Core {
             let store = core.store.clone();
             // Write this down first, because the daemon ends once the node is fenced off.
             let kept = task::spawn_blocking(move || {
-                let value = encode(&(incarnation, index));
-                let mut batch = WriteBatch::default();
-                store.put(&mut batch, Family::Local, keys::FORGOT, &value);
-                store.write(batch, true)
+                store.write_local(keys::FORGOT, &encode(&(incarnation, index)), true)
             });
             if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
                 tracing::error!(%error, "cannot persist the data loss marker");
@@ -272,14 +263,18 @@ impl Core {
         let told = peers.into_iter().map(|node| {
             let core = self.clone();
             // Unreachable peers do not matter, because this node does not take part anyway.
-            async move { drop(core.report_to(node).await) }
+            async move { drop(core.report_to(node, false).await) }
         });
         futures_util::future::join_all(told).await;
     }
 
     /// Reports this node's position to one peer, which answers whether anything is missing.
-    async fn report_to(&self, node: NodeNumber) -> Result<AmnesiaResponse, CallError> {
-        let report = self.report(false, node);
+    async fn report_to(
+        &self,
+        node: NodeNumber,
+        starts: bool,
+    ) -> Result<AmnesiaResponse, CallError> {
+        let report = self.report(starts, node);
         let timeout = limits::AMNESIA_TIMEOUT;
         let asked = self
             .transport
@@ -315,12 +310,7 @@ impl Core {
 
     /// Asks a peer that should not exist whether this node has lost data.
     async fn ask_unknown_voter(self: Arc<Self>, peer: NodeNumber) {
-        let report = self.report(false, peer);
-        let timeout = limits::AMNESIA_TIMEOUT;
-        let asked = self
-            .transport
-            .rpc(peer, StreamKind::Amnesia, &report, timeout);
-        if let Ok(answer) = asked.await {
+        if let Ok(answer) = self.report_to(peer, false).await {
             self.forgotten(answer);
         }
     }
@@ -333,13 +323,8 @@ impl Core {
     /// The peers to ask, without this node itself, and how many of them must confirm it. These
     /// are the voters or, if the node knows of none, the members named when it joined.
     fn checkers(&self) -> (BTreeSet<NodeNumber>, usize) {
-        let metrics = self.raft.metrics();
-        let voters: BTreeSet<NodeNumber> = {
-            let metrics = metrics.borrow_watched();
-            metrics.membership_config.membership().voter_ids().collect()
-        };
-        let count = voters.len();
-        let mut checkers = voters;
+        let mut checkers = self.voter_set();
+        let count = checkers.len();
         if checkers.is_empty() {
             checkers.extend(self.identity.seeds.iter().map(|(node, _)| *node));
         }
@@ -358,16 +343,7 @@ pub async fn check(core: Arc<Core>) {
         let (checkers, needed) = core.checkers();
         let answers = checkers.iter().map(|node| {
             let (core, node) = (core.clone(), *node);
-            async move {
-                let report = core.report(true, node);
-                let asked = core.transport.rpc::<_, AmnesiaResponse>(
-                    node,
-                    StreamKind::Amnesia,
-                    &report,
-                    limits::AMNESIA_TIMEOUT,
-                );
-                (node, asked.await)
-            }
+            async move { (node, core.report_to(node, true).await) }
         });
         for (node, answer) in futures_util::future::join_all(answers).await {
             match answer {
@@ -415,7 +391,7 @@ pub async fn report_regularly(core: Arc<Core>) {
         let others = members.into_iter().filter(|node| *node != core.node);
         let answers = others.map(|node| {
             let core = core.clone();
-            async move { core.report_to(node).await }
+            async move { core.report_to(node, false).await }
         });
         let answers = futures_util::future::join_all(answers).await;
         for answer in answers.into_iter().flatten() {

@@ -187,14 +187,6 @@ impl Cluster {
         owner.lock.lock().take();
     }
 
-    pub(crate) fn log(&self) -> &LogStore {
-        &self.core.log
-    }
-
-    pub(crate) fn applier(&self) -> &Applier {
-        &self.core.applier
-    }
-
     pub fn node(&self) -> NodeNumber {
         self.core.node
     }
@@ -564,17 +556,12 @@ impl Proposer for Cluster {
 /// Locks `data_dir` for this process, until the returned file is dropped.
 pub(crate) fn lock(data_dir: &Path) -> Result<File, OpenError> {
     let path = data_dir.join(LOCK_FILE);
-    let at = |source| {
-        OpenError::Store(StoreError::File {
-            path: path.clone(),
-            source,
-        })
-    };
+    let at = StoreError::at(&path);
     let file = File::create(&path).map_err(at)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(std::fs::TryLockError::WouldBlock) => Err(OpenError::Locked(data_dir.to_owned())),
-        Err(std::fs::TryLockError::Error(source)) => Err(at(source)),
+        Err(std::fs::TryLockError::Error(source)) => Err(at(source).into()),
     }
 }
 

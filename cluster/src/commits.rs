@@ -36,14 +36,13 @@ impl CommitHistogram {
     }
 
     pub fn stats(&self) -> CommitStats {
-        let mut figures = CommitStats {
+        CommitStats {
             sum_us: self.sum_us.load(Ordering::Relaxed),
-            ..CommitStats::default()
-        };
-        for (shown, count) in figures.classes.iter_mut().zip(&self.classes) {
-            *shown = count.load(Ordering::Relaxed);
+            classes: self
+                .classes
+                .each_ref()
+                .map(|count| count.load(Ordering::Relaxed)),
         }
-        figures
     }
 }
 

@@ -13,9 +13,9 @@ use strowger_port::{NodeNumber, Table};
 use crate::cluster::Cluster;
 use crate::error::StoreError;
 use crate::limits;
-use crate::raft::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotWriter, encode_chunk};
-use crate::store::Family;
+use crate::raft::snapshot::{Chunk, PinnedView, SnapshotReader, SnapshotWriter};
 use crate::store::keys::{self, GroupId};
+use crate::store::{Family, encode};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename = "Taken")]
@@ -43,7 +43,7 @@ impl Cluster {
     /// # Errors
     /// [`StoreError`] when they cannot be read, or nothing was applied yet.
     pub async fn copy_rows(&self) -> Result<RowsCopy, StoreError> {
-        let (meta, pin) = self.applier().view().await?;
+        let (meta, pin) = self.core.applier.view().await?;
         let last = meta.last_log_id.ok_or(StoreError::Format {
             what: "the applied position",
             why: "no log entry has been applied yet".to_owned(),
@@ -74,7 +74,7 @@ impl CopiedRows {
 
     /// The rows in encoded form, for a [`RowsFile`].
     pub fn encoded(&self) -> Vec<u8> {
-        encode_chunk(&self.0)
+        encode(&self.0)
     }
 
     /// The values of those that are of this table.
@@ -131,15 +131,11 @@ impl RowsFile {
     /// # Errors
     /// The system's error, or `InvalidData` when the file is damaged. `each` may then have had some of its rows.
     pub fn read(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
-        let mut staged = SnapshotReader::open(path)?;
-        while let Some(chunk) = staged.next()? {
-            for (key, value) in &chunk.rows {
-                if let Some((table, key)) = keys::parse_row(GroupId::FIRST, key) {
-                    each(table, key, value);
-                }
-            }
-        }
-        Ok(())
+        Self::any(path, |table, key, value| {
+            each(table, key, value);
+            false
+        })
+        .map(drop)
     }
 
     /// Gives rows to `each`, as [`RowsFile::read`] does, until it returns `true`. False if it never does.
@@ -238,7 +234,7 @@ impl RowsWriter {
             .iter_mut()
             .filter(|chunk| !chunk.rows.is_empty())
         {
-            self.file.add(&encode_chunk(chunk))?;
+            self.file.add(&encode(chunk))?;
             chunk.rows.clear();
         }
         self.pending_bytes = 0;

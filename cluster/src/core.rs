@@ -99,9 +99,14 @@ impl Core {
     /// Waits for the next tick of a periodic task; false when the node stops or is fenced
     /// off, which ends such a task.
     pub(crate) async fn next_tick(&self, pause: &mut tokio::time::Interval) -> bool {
+        self.next_tick_even_if_fenced(pause).await && self.fenced_off.lock().is_none()
+    }
+
+    /// The same for a task that ends only when the node stops.
+    pub(crate) async fn next_tick_even_if_fenced(&self, pause: &mut tokio::time::Interval) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
-            _ = pause.tick() => self.fenced_off.lock().is_none(),
+            _ = pause.tick() => true,
         }
     }
 
@@ -507,11 +512,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     let mut events = core.events.subscribe();
     let mut alarmed = BTreeSet::new();
     let mut handed_over: Option<Instant> = None;
-    loop {
-        tokio::select! {
-            () = core.stop.cancelled() => return,
-            _ = pause.tick() => {}
-        }
+    while core.next_tick_even_if_fenced(&mut pause).await {
         if core.leader() != Some(core.node) {
             core.peers.clear_lease_verdicts();
             // The new leader watches the clocks now.
@@ -576,11 +577,7 @@ async fn step_down(core: &Core) {
 /// nothing, but a leader could go on sending heartbeats, which need no disk.
 pub async fn watch_disk_stalls(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::DISK_LOOK);
-    loop {
-        tokio::select! {
-            () = core.stop.cancelled() => return,
-            _ = pause.tick() => {}
-        }
+    while core.next_tick_even_if_fenced(&mut pause).await {
         let stalled = core.store.oldest_write_age() > limits::DISK_STALL_MAX;
         if core.stalled.swap(stalled, Ordering::Relaxed) == stalled {
             continue;

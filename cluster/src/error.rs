@@ -1,7 +1,7 @@
 //! Errors of this crate.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use strowger_port::NodeNumber;
 
@@ -41,6 +41,14 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Attributes an I/O error to `path`, for `map_err`.
+    pub(crate) fn at(path: &Path) -> impl Fn(std::io::Error) -> Self + Copy {
+        move |source| Self::File {
+            path: path.to_owned(),
+            source,
+        }
+    }
+
     /// True when stored bytes failed a checksum, ours or the engine's.
     pub fn is_corruption(&self) -> bool {
         matches!(self, Self::Corrupt { .. })

@@ -61,7 +61,7 @@ impl Cluster {
         last: u64,
         bytes_max: usize,
     ) -> Result<Option<(Vec<LogEntry>, CopyPosition)>, StoreError> {
-        let entries = self.log().read(first, last + 1, bytes_max)?;
+        let entries = self.core.log.read(first, last + 1, bytes_max)?;
         // A purge may run concurrently.
         let is_contiguous = (first..)
             .zip(&entries)
@@ -77,6 +77,6 @@ impl Cluster {
 
     /// A counter of the bytes appended to this node's log.
     pub fn log_bytes_written(&self) -> u64 {
-        self.log().bytes_written()
+        self.core.log.bytes_written()
     }
 }

@@ -285,11 +285,7 @@ impl Core {
 /// On the leader: turns learners that have caught up into voters.
 pub async fn promote_learners(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(PROMOTION_PAUSE);
-    loop {
-        tokio::select! {
-            () = core.stop.cancelled() => return,
-            _ = pause.tick() => {}
-        }
+    while core.next_tick_even_if_fenced(&mut pause).await {
         core.transport
             .close_removed(|node| core.is_removed_node(node));
         if core.leader() != Some(core.node) || !core.config.promote {
@@ -336,11 +332,7 @@ pub async fn announce_self(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(HELLO_PAUSE);
     let mut events = core.events.subscribe();
     let mut turn = 0_usize;
-    loop {
-        tokio::select! {
-            () = core.stop.cancelled() => return,
-            _ = pause.tick() => {}
-        }
+    while core.next_tick_even_if_fenced(&mut pause).await {
         let ours = core.config.advertise.to_string();
         if core.address_in_membership(core.node).as_ref() == Some(&ours) {
             // Every change of the members is an event.

@@ -80,7 +80,6 @@ impl Cluster {
         *self.core.scrubbed_ms.lock()
     }
 
-    /// Sets that time.
     pub fn set_scrubbed_ms(&self, at: Option<u64>) {
         *self.core.scrubbed_ms.lock() = at;
     }

@@ -40,8 +40,6 @@ fn reply<T: Serialize, E: std::fmt::Display>(answer: Result<T, E>) -> Result<Vec
         .map_err(|error| error.to_string())
 }
 
-type Never = std::convert::Infallible;
-
 impl Core {
     pub fn watch_identity(&self) -> WatchIdentity {
         let ours = Greeting {
@@ -90,19 +88,13 @@ impl Core {
             StreamKind::PreVote => reply(self.raft.pre_vote(self.read_vote_request(&body)?).await),
             StreamKind::Append => self.serve_append(read(&body)?).await,
             StreamKind::Transfer => reply(self.raft.handle_transfer_leader(read(&body)?).await),
-            StreamKind::Propose => {
-                reply::<_, Never>(Ok(self.propose_forwarded(read(&body)?).await))
-            }
-            StreamKind::Own => {
-                reply::<_, Never>(Ok(self.propose_internal_as_leader(read(&body)?).await))
-            }
-            StreamKind::Lease => reply::<_, Never>(Ok(self.grant_lease(from, &read(&body)?))),
+            StreamKind::Propose => Ok(encode(&self.propose_forwarded(read(&body)?).await)),
+            StreamKind::Own => Ok(encode(&self.propose_internal_as_leader(read(&body)?).await)),
+            StreamKind::Lease => Ok(encode(&self.grant_lease(from, &read(&body)?))),
             StreamKind::Hello => reply(self.handle_hello(from, read(&body)?).await),
-            StreamKind::OtherLeader => {
-                reply::<_, Never>(Ok(self.since_other_leader(from, &read(&body)?)))
-            }
-            StreamKind::Silence => reply::<_, Never>(Ok(self.handle_silence_query(&read(&body)?))),
-            StreamKind::Position => reply::<_, Never>(Ok(Position(self.log.last()))),
+            StreamKind::OtherLeader => Ok(encode(&self.since_other_leader(from, &read(&body)?))),
+            StreamKind::Silence => Ok(encode(&self.handle_silence_query(&read(&body)?))),
+            StreamKind::Position => Ok(encode(&Position(self.log.last()))),
             StreamKind::Remove => reply(self.remove_as_leader(read(&body)?).await),
             StreamKind::Availability => {
                 self.availability.record(from, read(&body)?);

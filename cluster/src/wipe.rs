@@ -22,17 +22,16 @@ use crate::core::Core;
 use crate::error::StoreError;
 use crate::limits;
 use crate::raft::snapshot::STAGED_FILE;
-use crate::store::{Family, Store, decode, encode, keys};
+use crate::store::{Family, Store, encode, keys};
 
 /// A row whose old versions are to leave the disk. An empty key stands for the whole family.
 type Noted = (Family, Vec<u8>);
 
 /// The log entry up to which nothing deleted is left on the disk.
 pub fn wiped_index(store: &Store) -> Result<u64, StoreError> {
-    match store.read(Family::Local, keys::WIPED)? {
-        Some(value) => decode("position of the last wipe", &value),
-        None => Ok(0),
-    }
+    Ok(store
+        .load(Family::Local, keys::WIPED, "position of the last wipe")?
+        .unwrap_or(0))
 }
 
 /// True when rows are noted that the last wipe did not cover.
@@ -140,9 +139,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
     if failed() {
         return Ok(false);
     }
-    let mut batch = WriteBatch::default();
-    store.put(&mut batch, Family::Local, keys::WIPED, &encode(&upto));
-    store.write(batch, true)?;
+    store.write_local(keys::WIPED, &encode(&upto), true)?;
     // The engine's list of files still describes those that were merged last. This writes it anew.
     store.flush()?;
     Ok(true)

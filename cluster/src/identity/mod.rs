@@ -307,7 +307,6 @@ impl Identity {
             .collect()
     }
 
-    /// The trusted CAs.
     pub fn cas(&self) -> CaSet {
         self.rotated.clone().unwrap_or_else(|| {
             CaSet::founding(Ca {

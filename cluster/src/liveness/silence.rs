@@ -36,7 +36,7 @@ impl Core {
         self.pulses.report_if_silent(node, voters, BootTime::now())
     }
 
-    fn voter_set(&self) -> BTreeSet<NodeNumber> {
+    pub(crate) fn voter_set(&self) -> BTreeSet<NodeNumber> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.membership().voter_ids().collect()

@@ -61,10 +61,7 @@ pub fn bootstrap_from(
     let _lock = lock(data_dir)?;
     let group = GroupId::FIRST;
     let store = Store::open(&data_dir.join(STORE_DIR))?;
-    let at = |source| StoreError::File {
-        path: founding.rows.to_owned(),
-        source,
-    };
+    let at = StoreError::at(founding.rows);
     let mut staged = SnapshotReader::open(founding.rows).map_err(at)?;
     let (mut kept, mut bytes) = (0, 0);
     while let Some(chunk) = staged.next().map_err(at)? {
@@ -225,25 +222,17 @@ impl StoppedNode {
                 "snapshot installation was interrupted: the state is incomplete",
             ));
         }
-        let single = |which| store.read(Family::Raft, &keys::log_meta(group, which));
-        let vote: Option<Vote> = match single(VOTE)? {
-            Some(value) => Some(decode("vote", &value)?),
-            None => None,
-        };
-        let committed: Option<LogId> = match single(COMMITTED)? {
-            Some(value) => decode("committed position", &value)?,
-            None => None,
-        };
-        let applied: AppliedPosition =
-            match store.read(Family::State, &keys::internal_row(group, APPLIED))? {
-                Some(value) => decode("applied position", &value)?,
-                None => AppliedPosition::default(),
-            };
-        let mut last = match single(PURGED)? {
-            Some(value) => Some(decode("purged position", &value)?),
-            None => None,
-        };
-        last = last.max(applied.log_id);
+        let meta = |which| keys::log_meta(group, which);
+        let vote: Option<Vote> = store.load(Family::Raft, &meta(VOTE), "vote")?;
+        let committed: Option<LogId> = store
+            .load(Family::Raft, &meta(COMMITTED), "committed position")?
+            .flatten();
+        let key = keys::internal_row(group, APPLIED);
+        let applied: AppliedPosition = store
+            .load(Family::State, &key, "applied position")?
+            .unwrap_or_default();
+        let purged: Option<LogId> = store.load(Family::Raft, &meta(PURGED), "purged position")?;
+        let mut last = purged.max(applied.log_id);
         let mut membership = applied.membership.membership().clone();
         let from = keys::log(group, applied.log_id.map_or(0, |id| id.index + 1));
         let mode = IteratorMode::From(&from, Direction::Forward);

@@ -5,14 +5,14 @@ use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::sync::Arc;
 
-use rocksdb::{Direction, IteratorMode};
+use rocksdb::{Direction, ReadOptions};
 use strowger_port::{Row, Table};
 
 use crate::cluster::{LOCK_FILE, STORE_DIR};
 use crate::error::{OpenError, StoreError};
 use crate::raft::machine::APPLIED;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, verify_checksum};
+use crate::store::{Family, Store};
 
 /// A store in any storage format. No daemon can start on it while this is open.
 pub struct RawStore {
@@ -83,13 +83,8 @@ impl RawStore {
         family: Family,
         from: &[u8],
     ) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
-        let mode = IteratorMode::From(from, Direction::Forward);
-        let items = self.store.db().iterator_cf(self.store.family(family), mode);
-        items.map(move |item| {
-            let (key, sealed) = item?;
-            let value = verify_checksum(family, &key, sealed.into_vec())?;
-            Ok((key.into_vec(), value))
-        })
+        self.store
+            .scan(family, ReadOptions::default(), from, Direction::Forward)
     }
 }
 

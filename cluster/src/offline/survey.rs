@@ -189,12 +189,7 @@ impl Surveyor<'_> {
         key: &[u8],
         what: &'static str,
     ) -> Option<T> {
-        let value = self.store.read(family, key);
-        let value = value.and_then(|value| match value {
-            Some(value) => decode(what, &value).map(Some),
-            None => Ok(None),
-        });
-        value.unwrap_or_else(|error| {
+        self.store.load(family, key, what).unwrap_or_else(|error| {
             self.survey.add_finding(what, error.to_string());
             None
         })

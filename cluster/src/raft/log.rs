@@ -15,7 +15,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
-use rocksdb::{Direction, IteratorMode, ReadOptions, WriteBatch};
+use rocksdb::{Direction, ReadOptions, WriteBatch};
 use tokio::sync::{mpsc, oneshot};
 
 use super::size::LogSize;
@@ -23,7 +23,7 @@ use super::{Entry, LogId, Types, Vote};
 use crate::error::StoreError;
 use crate::limits;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, verify_checksum};
+use crate::store::{Family, Store, decode, encode};
 
 pub const VOTE: u8 = b'v';
 /// Key part of the position up to which the log was purged.
@@ -139,10 +139,17 @@ impl LogStore {
         group: GroupId,
         syncs: Arc<AtomicU64>,
     ) -> Result<Self, StoreError> {
-        let vote = single(&store, group, VOTE, "vote")?;
-        let committed: Option<Option<LogId>> =
-            single(&store, group, COMMITTED, "committed position")?;
-        let purged = single(&store, group, PURGED, "purged position")?;
+        let vote = store.load(Family::Raft, &keys::log_meta(group, VOTE), "vote")?;
+        let committed: Option<Option<LogId>> = store.load(
+            Family::Raft,
+            &keys::log_meta(group, COMMITTED),
+            "committed position",
+        )?;
+        let purged = store.load(
+            Family::Raft,
+            &keys::log_meta(group, PURGED),
+            "purged position",
+        )?;
         let last = last_entry(&store, group)?
             .map(|entry| entry.log_id())
             .max(purged);
@@ -195,7 +202,7 @@ impl LogStore {
 
     /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. Purged ones are skipped.
     pub fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
-        let entries = self.shared.some_entries(start, end, bytes_max);
+        let entries = self.shared.entries(start, end, bytes_max);
         entries.inspect_err(|error| self.shared.store.error_latch().raise(error))
     }
 
@@ -316,19 +323,9 @@ impl Shared {
         state.cache.trim(flushed);
     }
 
-    /// Entries from `start` up to, but not including, `end`. The newest come from the cache,
-    /// older ones from disk.
-    fn entries(&self, start: u64, end: u64) -> Result<Vec<Entry>, StoreError> {
-        self.some_entries(start, end, usize::MAX)
-    }
-
-    /// The same, limited to `bytes_max` bytes but with at least one entry.
-    fn some_entries(
-        &self,
-        start: u64,
-        end: u64,
-        bytes_max: usize,
-    ) -> Result<Vec<Entry>, StoreError> {
+    /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. The newest come from
+    /// the cache, older ones from disk.
+    fn entries(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
         if start >= end {
             return Ok(Vec::new());
         }
@@ -352,14 +349,11 @@ impl Shared {
             let mut options = ReadOptions::default();
             options.set_iterate_upper_bound(keys::log(self.group, on_disk_end));
             let from = keys::log(self.group, start);
-            let walk = self.store.db().iterator_cf_opt(
-                self.store.family(Family::Raft),
-                options,
-                IteratorMode::From(&from, Direction::Forward),
-            );
-            for item in walk {
-                let (key, sealed) = item?;
-                let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
+            for row in self
+                .store
+                .scan(Family::Raft, options, &from, Direction::Forward)
+            {
+                let (_, bytes) = row?;
                 if !fits(bytes.len(), entries.is_empty()) {
                     return Ok(entries);
                 }
@@ -379,33 +373,14 @@ impl Shared {
     }
 }
 
-fn single<T: serde::de::DeserializeOwned>(
-    store: &Store,
-    group: GroupId,
-    which: u8,
-    what: &'static str,
-) -> Result<Option<T>, StoreError> {
-    match store.read(Family::Raft, &keys::log_meta(group, which))? {
-        Some(bytes) => decode(what, &bytes).map(Some),
-        None => Ok(None),
-    }
-}
-
 pub(crate) fn last_entry(store: &Store, group: GroupId) -> Result<Option<Entry>, StoreError> {
     let mut options = ReadOptions::default();
     options.set_iterate_lower_bound(keys::log(group, 0));
     let from = keys::log(group, u64::MAX);
-    let mut walk = store.db().iterator_cf_opt(
-        store.family(Family::Raft),
-        options,
-        IteratorMode::From(&from, Direction::Reverse),
-    );
-    let Some(item) = walk.next() else {
-        return Ok(None);
-    };
-    let (key, sealed) = item?;
-    let bytes = verify_checksum(Family::Raft, &key, sealed.into_vec())?;
-    decode("log entry", &bytes).map(Some)
+    let last = store
+        .scan(Family::Raft, options, &from, Direction::Reverse)
+        .next();
+    last.map(|row| decode("log entry", &row?.1)).transpose()
 }
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -428,10 +403,7 @@ impl RaftLogReader<Types> for LogStore {
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let (start, end) = bounds(&range);
-        self.shared.entries(start, end).map_err(|error| {
-            self.shared.store.error_latch().raise(&error);
-            io::Error::other(error)
-        })
+        self.read(start, end, usize::MAX).map_err(io::Error::other)
     }
 
     async fn limited_get_log_entries(

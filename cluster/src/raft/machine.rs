@@ -162,9 +162,7 @@ impl Applier {
 
     /// The machine's state hash with its log index.
     pub async fn state_hash(&self) -> Option<(u64, [u8; 16])> {
-        let (tell, answer) = oneshot::channel();
-        self.asks.send(Ask::Hash(tell)).await.ok()?;
-        answer.await.ok()
+        self.ask(Ask::Hash).await.ok()
     }
 
     async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Ask) -> io::Result<T> {
@@ -243,10 +241,10 @@ impl Worker {
 
     fn load(&mut self) -> Result<(), StoreError> {
         let key = keys::internal_row(self.group, APPLIED);
-        self.applied = match self.store.read(Family::State, &key)? {
-            Some(value) => decode("applied position", &value)?,
-            None => AppliedPosition::default(),
-        };
+        self.applied = self
+            .store
+            .load(Family::State, &key, "applied position")?
+            .unwrap_or_default();
         self.overlay = Overlay::new(self.rows.clone());
         self.held = 0;
         self.journal.resume(self.applied.log_id)?;
@@ -441,10 +439,7 @@ impl Worker {
     fn receive(&mut self, meta: SnapshotMeta, rows: SnapshotRows) -> Result<(), StoreError> {
         // Rows that are held back must not be written over those of the snapshot.
         self.write_held()?;
-        let at = |source| StoreError::File {
-            path: self.data_dir.clone(),
-            source,
-        };
+        let at = StoreError::at(&self.data_dir);
         let file = match rows {
             SnapshotRows::Staged(file) => file,
             SnapshotRows::Pinned(mut pin) => {
@@ -461,14 +456,8 @@ impl Worker {
             membership: meta.last_membership,
             file: file.file_name().map(PathBuf::from).unwrap_or_default(),
         };
-        let mut batch = WriteBatch::default();
-        self.store.put(
-            &mut batch,
-            Family::Local,
-            keys::INSTALLING,
-            &encode(&marker),
-        );
-        self.store.write(batch, true)?;
+        self.store
+            .write_local(keys::INSTALLING, &encode(&marker), true)?;
         self.outputs.figures.begun.fetch_add(1, Ordering::Relaxed);
         self.install(marker)?;
         self.load()?;
@@ -498,10 +487,7 @@ impl Worker {
     /// position.
     fn install(&mut self, marker: InstallMarker) -> Result<(), StoreError> {
         let path = self.data_dir.join(&marker.file);
-        let at = |source| StoreError::File {
-            path: path.clone(),
-            source,
-        };
+        let at = StoreError::at(&path);
         let mut batch = WriteBatch::default();
         for family in Family::REPLICATED {
             let start = self.group.0.to_be_bytes();

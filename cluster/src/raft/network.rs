@@ -26,7 +26,7 @@ use super::backlog::{MatchIndexes, SpareFlag};
 use super::commit_notify::CommitNotifier;
 use super::log::LogStore;
 use super::messages::{self, AppendEntriesResponse};
-use super::snapshot::{SnapshotRows, encode_chunk};
+use super::snapshot::SnapshotRows;
 use super::{Entry, EntryData, Payload, Peer, Snapshot, SnapshotMeta, Types, Vote, weight};
 use crate::error::CallError;
 use crate::limits;
@@ -48,13 +48,9 @@ pub struct Network {
 }
 
 pub struct PeerClient {
-    node: NodeNumber,
+    network: Network,
     target: NodeNumber,
-    transport: Arc<Transport>,
-    log: LogStore,
-    answers: MatchIndexes,
     spare: SpareFlag,
-    is_own_affair: fn(&[u8]) -> bool,
 }
 
 /// The answers to a stream of requests.
@@ -76,13 +72,9 @@ impl RaftNetworkFactory<Types> for Network {
         // Another leader may have replaced entries that it had.
         self.answers.record(target, 0);
         PeerClient {
-            node: self.node,
+            network: self.clone(),
             target,
-            transport: self.transport.clone(),
-            log: self.log.clone(),
-            answers: self.answers.clone(),
             spare: SpareFlag::default(),
-            is_own_affair: self.is_own_affair,
         }
     }
 }
@@ -96,13 +88,14 @@ impl PeerClient {
         action: RPCTypes,
     ) -> Result<A, RPCError<Types>> {
         let answer = self
+            .network
             .transport
             .rpc(self.target, kind, question, deadline)
             .await;
         answer.map_err(|error| match error {
             CallError::Timeout(target) => Timeout {
                 action,
-                id: self.node,
+                id: self.network.node,
                 target,
                 timeout: deadline,
             }
@@ -116,6 +109,7 @@ impl PeerClient {
     /// between distant sites that would dominate a failover.
     async fn conflict_hint(&self, deadline: Duration) -> Option<ConflictHint<Types>> {
         let position = self
+            .network
             .transport
             .rpc(self.target, StreamKind::Position, &(), deadline);
         let Position(last) = position.await.ok()?;
@@ -136,6 +130,7 @@ impl PeerClient {
             return Err(broken(&"only a pinned snapshot can be sent"));
         };
         let (mut send, mut receive) = self
+            .network
             .transport
             .stream(self.target, StreamKind::Snapshot)
             .await?;
@@ -149,7 +144,7 @@ impl PeerClient {
         let mut hasher = blake3::Hasher::new();
         while let Some(chunk) = pin.next().await.map_err(|error| broken(&error))? {
             // On Raft's only thread, this could delay heartbeats until an election cancels the transfer.
-            let encoding = task::spawn_blocking(move || encode_chunk(&chunk));
+            let encoding = task::spawn_blocking(move || crate::store::encode(&chunk));
             let bytes = encoding.await.map_err(|error| broken(&error))?;
             hasher.update(&bytes);
             let sending = wire::send_frame(&mut send, &bytes);
@@ -197,11 +192,11 @@ impl RaftNetworkV2<Types> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
-        let (transport, target) = (self.transport.clone(), self.target);
+        let (transport, target) = (self.network.transport.clone(), self.target);
         let tell = move |request: &AppendEntriesRequest<Types>| {
             transport.notify(target, StreamKind::Append, &crate::store::encode(request));
         };
-        let is_own_affair = self.is_own_affair;
+        let is_own_affair = self.network.is_own_affair;
         let concerns = move |entry: &Entry| concerns(entry, target, is_own_affair);
         let requests = CommitNotifier::new(concerns, tell, self.spare.clone()).filter(requests);
         stream_append_sequential(self, requests, option)
@@ -220,15 +215,18 @@ impl RaftNetworkV2<Types> for PeerClient {
             let ms = u64::try_from(bytes * 1_000 / limits::APPEND_RATE_MIN).unwrap_or(0);
             option.hard_ttl().max(Duration::from_millis(500)) + Duration::from_millis(ms)
         };
-        let before = self.log.committed();
+        let before = self.network.log.committed();
         let asked = self.ask(StreamKind::Append, &rpc, deadline, RPCTypes::AppendEntries);
         let answer = asked.await?;
         if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
-            self.answers.record(self.node, self.log.flushed());
-            let is_late = self.log.committed() >= last || self.answers.has_majority(last);
+            self.network
+                .answers
+                .record(self.network.node, self.network.log.flushed());
+            let is_late =
+                self.network.log.committed() >= last || self.network.answers.has_majority(last);
             self.spare.on_ack(last, before, is_late);
             if matches!(answer, AppendEntriesResponse::Success) {
-                self.answers.record(self.target, last);
+                self.network.answers.record(self.target, last);
             }
         }
         Ok(match answer {

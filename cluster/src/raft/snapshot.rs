@@ -21,7 +21,7 @@ use super::machine::AppliedPosition;
 use crate::error::StoreError;
 use crate::limits;
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, decode, encode, verify_checksum};
+use crate::store::{Family, Store, decode, verify_checksum};
 
 /// Some rows of one family: raw keys, and values without checksums.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,9 +46,8 @@ pub struct PinnedView {
     asks: mpsc::Sender<Ask>,
 }
 
-enum Ask {
-    Next(oneshot::Sender<Result<Option<Chunk>, StoreError>>),
-}
+/// A request for the next chunk.
+type Ask = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
 
 impl PinnedView {
     /// Fixes a view of the present rows and reads their position.
@@ -73,10 +72,7 @@ impl PinnedView {
     /// [`StoreError`] when they cannot be read.
     pub async fn next(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
-        self.asks
-            .send(Ask::Next(tell))
-            .await
-            .map_err(|_| StoreError::Closed)?;
+        self.asks.send(tell).await.map_err(|_| StoreError::Closed)?;
         answer.await.map_err(|_| StoreError::Closed)?
     }
 
@@ -87,7 +83,7 @@ impl PinnedView {
     pub fn next_blocking(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
         self.asks
-            .blocking_send(Ask::Next(tell))
+            .blocking_send(tell)
             .map_err(|_| StoreError::Closed)?;
         answer.blocking_recv().map_err(|_| StoreError::Closed)?
     }
@@ -133,7 +129,7 @@ fn hold(
         .next()
         .map(|family| (family, group.0.to_be_bytes().to_vec()));
     let end = group.0.checked_add(1).map(u32::to_be_bytes);
-    while let Some(Ask::Next(tell)) = inbox.blocking_recv() {
+    while let Some(tell) = inbox.blocking_recv() {
         let answer = loop {
             let Some((family, from)) = at.take() else {
                 break Ok(None);
@@ -314,9 +310,4 @@ impl SnapshotReader {
         while staged.next()?.is_some() {}
         Ok(())
     }
-}
-
-/// Encodes `chunk`, for the network and the file.
-pub fn encode_chunk(chunk: &Chunk) -> Vec<u8> {
-    encode(chunk)
 }

@@ -109,14 +109,8 @@ impl Core {
         self.repairs.0.lock().insert(node, (session, fetches));
         task::spawn(send_chunks(pin, inbox));
         tracing::info!(node, "sending a snapshot to repair a node");
-        let rows = Family::REPLICATED.map(|family| {
-            let family = self.store.family(family);
-            let estimate = self
-                .store
-                .db()
-                .property_int_value_cf(family, "rocksdb.estimate-num-keys");
-            estimate.ok().flatten().unwrap_or(0)
-        });
+        let rows = Family::REPLICATED
+            .map(|family| self.store.property(family, "rocksdb.estimate-num-keys"));
         Ok(RepairSnapshot {
             session,
             applied: AppliedPosition {

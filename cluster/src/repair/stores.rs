@@ -17,7 +17,7 @@ use crate::raft::log::{COMMITTED, PURGED, VOTE};
 use crate::raft::machine::{APPLIED, AppliedPosition};
 use crate::raft::snapshot::{Chunk, STAGED_FILE};
 use crate::store::keys::{self, GroupId};
-use crate::store::{Family, Store, StoredRows, decode, encode, fault};
+use crate::store::{Family, Store, StoredRows, encode, fault};
 use crate::{StoreError, amnesia};
 
 /// Key of the [`Checkpoint`], in `local`.
@@ -47,7 +47,7 @@ fn unless_missing(result: io::Result<()>) -> io::Result<()> {
 }
 
 fn read<T: DeserializeOwned>(store: &Store, family: Family, key: &[u8]) -> Option<T> {
-    decode("value", &store.read(family, key).ok()??).ok()
+    store.load(family, key, "value").ok()?
 }
 
 /// What is still readable in the old store.

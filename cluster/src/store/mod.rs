@@ -23,9 +23,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use rocksdb::{
-    BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, LogLevel, Options,
-    WriteBatch, WriteOptions,
+    BlockBasedOptions, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction,
+    IteratorMode, LogLevel, Options, ReadOptions, WriteBatch, WriteOptions,
 };
+use strowger_port::Row;
 
 use crate::error::StoreError;
 use crate::limits;
@@ -115,10 +116,7 @@ impl Store {
         let db = match open() {
             Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => {
                 let repaired = wal::truncate_torn_tail(path);
-                if !repaired.map_err(|source| StoreError::File {
-                    path: path.to_owned(),
-                    source,
-                })? {
+                if !repaired.map_err(StoreError::at(path))? {
                     return Err(error.into());
                 }
                 open()?
@@ -156,23 +154,18 @@ impl Store {
             "rocksdb.block-cache-usage",
             "rocksdb.estimate-table-readers-mem",
         ];
-        let of = |family: &Family, property: &&str| {
-            let value = self
-                .db
-                .property_int_value_cf(self.family(*family), *property);
-            value.ok().flatten().unwrap_or(0)
-        };
-        let all = Family::ALL.iter();
-        all.flat_map(|family| properties.iter().map(move |property| of(family, property)))
-            .sum()
+        let of_family = |family| properties.map(|name| self.property(family, name));
+        Family::ALL.into_iter().flat_map(of_family).sum()
     }
 
     /// About how many bytes a family has on disk and in memory; 0 if the engine does not say.
     pub fn live_bytes(&self, family: Family) -> u64 {
-        let family = self.family(family);
-        let value = self
-            .db
-            .property_int_value_cf(family, "rocksdb.estimate-live-data-size");
+        self.property(family, "rocksdb.estimate-live-data-size")
+    }
+
+    /// A RocksDB property of a family; 0 if it is not reported.
+    pub(crate) fn property(&self, family: Family, name: &str) -> u64 {
+        let value = self.db.property_int_value_cf(self.family(family), name);
         value.ok().flatten().unwrap_or(0)
     }
 
@@ -206,6 +199,47 @@ impl Store {
             Some(sealed) => verify_checksum(family, key, sealed).map(Some),
             None => Ok(None),
         }
+    }
+
+    /// The decoded value at `key`. `what` names it in an error.
+    pub(crate) fn load<T: serde::de::DeserializeOwned>(
+        &self,
+        family: Family,
+        key: &[u8],
+        what: &'static str,
+    ) -> Result<Option<T>, StoreError> {
+        self.read(family, key)?
+            .map(|value| decode(what, &value))
+            .transpose()
+    }
+
+    /// Iterates from the key `from`, and verifies the checksum of each row.
+    pub(crate) fn scan<'a>(
+        &'a self,
+        family: Family,
+        options: ReadOptions,
+        from: &[u8],
+        direction: Direction,
+    ) -> impl Iterator<Item = Result<Row, StoreError>> + use<'a> {
+        let mode = IteratorMode::From(from, direction);
+        let items = self.db.iterator_cf_opt(self.family(family), options, mode);
+        items.map(move |item| {
+            let (key, sealed) = item?;
+            let value = verify_checksum(family, &key, sealed.into_vec())?;
+            Ok((key.into_vec(), value))
+        })
+    }
+
+    /// Writes one value to `local`; with `sync` it is on disk when this returns.
+    pub(crate) fn write_local(
+        &self,
+        key: &[u8],
+        value: &[u8],
+        sync: bool,
+    ) -> Result<(), StoreError> {
+        let mut batch = WriteBatch::default();
+        self.put(&mut batch, Family::Local, key, value);
+        self.write(batch, sync)
     }
 
     /// Adds a value with its checksum to `batch`.
@@ -288,10 +322,9 @@ impl Store {
     /// # Errors
     /// [`StoreError`] when the store cannot be read.
     pub fn incarnations(&self) -> Result<u64, StoreError> {
-        match self.read(Family::Local, keys::INCARNATION)? {
-            Some(value) => decode("incarnation", &value),
-            None => Ok(0),
-        }
+        Ok(self
+            .load(Family::Local, keys::INCARNATION, "incarnation")?
+            .unwrap_or(0))
     }
 
     /// Increments and stores the counter of this node's incarnations; returns the new value.
@@ -300,9 +333,7 @@ impl Store {
     /// [`StoreError`] when the store cannot be read or written.
     pub fn next_incarnation(&self) -> Result<u64, StoreError> {
         let next = self.incarnations()? + 1;
-        let mut batch = WriteBatch::default();
-        self.put(&mut batch, Family::Local, keys::INCARNATION, &encode(&next));
-        self.write(batch, true)?;
+        self.write_local(keys::INCARNATION, &encode(&next), true)?;
         Ok(next)
     }
 }

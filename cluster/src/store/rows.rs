@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use rocksdb::{Direction, IteratorMode, ReadOptions};
+use rocksdb::{Direction, ReadOptions};
 use strowger_port::encoding::strict;
 use strowger_port::{Row, RowsRead, Table};
 
+use super::Store;
 use super::keys::{self, GroupId};
-use super::{Store, verify_checksum};
 use crate::error::StoreError;
 
 /// Committed rows of one group. Reading a damaged value fences the node. The read then unwinds on a [`strict`]
@@ -67,17 +67,11 @@ impl RowsRead for StoredRows {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        let mut rows = Vec::new();
-        for row in self.walk(table, prefix, after).take(limit) {
-            match row {
-                Ok(row) => rows.push(row),
-                Err(error) => {
-                    self.fail(&error);
-                    return Vec::new();
-                }
-            }
-        }
-        rows
+        let rows: Result<_, _> = self.walk(table, prefix, after).take(limit).collect();
+        rows.unwrap_or_else(|error| {
+            self.fail(&error);
+            Vec::new()
+        })
     }
 
     fn secrets_version(&self) -> Option<u64> {
@@ -107,17 +101,13 @@ pub fn walk_rows<'a>(
     if let Some(end) = keys::after_prefix(&full) {
         options.set_iterate_upper_bound(end);
     }
-    let walk = store.db().iterator_cf_opt(
-        store.family(family),
-        options,
-        IteratorMode::From(&start, Direction::Forward),
-    );
-    walk.map(move |item| {
-        let (key, sealed) = item?;
-        let value = verify_checksum(family, &key, sealed.into_vec())?;
-        Ok((
-            key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
-            value,
-        ))
-    })
+    store
+        .scan(family, options, &start, Direction::Forward)
+        .map(|row| {
+            let (key, value) = row?;
+            Ok((
+                key.get(keys::ROW_PREFIX..).unwrap_or_default().to_vec(),
+                value,
+            ))
+        })
 }
