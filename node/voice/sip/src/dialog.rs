@@ -122,19 +122,49 @@ impl Dialog {
         {
             flow.remote = listens;
         }
+        let call_id = headers.call_id().to_owned();
+        Self {
+            remote_tag,
+            route_set: record_routes(headers),
+            remote_cseq: headers.cseq().map(|cseq| cseq.number),
+            remote_sdp: request.sdp(),
+            peer_updates: headers.has_token(&HeaderName::Allow, "UPDATE"),
+            peer_options: says_what_it_takes(headers),
+            ..Self::new(
+                token,
+                Role::Uas,
+                call_id,
+                local_tag,
+                (local, remote),
+                remote_target,
+                flow,
+            )
+        }
+    }
+
+    /// A dialog before its first request, without the peer's tag.
+    pub(crate) fn new(
+        token: LegToken,
+        role: Role,
+        call_id: String,
+        local_tag: String,
+        (local, remote): (NameAddr, NameAddr),
+        remote_target: Uri,
+        flow: Flow,
+    ) -> Self {
         Self {
             token,
-            role: Role::Uas,
-            call_id: headers.call_id().to_owned(),
+            role,
+            call_id,
             local_tag,
-            remote_tag,
+            remote_tag: String::new(),
             local,
             remote,
             remote_target,
             path: Vec::new(),
-            route_set: record_routes(headers),
+            route_set: Vec::new(),
             local_cseq: 0,
-            remote_cseq: headers.cseq().map(|cseq| cseq.number),
+            remote_cseq: None,
             invite_cseq: 0,
             acked: true,
             flow,
@@ -142,9 +172,9 @@ impl Dialog {
             min_se_s: 0,
             sdp_version: 0,
             local_sdp: None,
-            remote_sdp: request.sdp(),
-            peer_updates: headers.has_token(&HeaderName::Allow, "UPDATE"),
-            peer_options: says_what_it_takes(headers),
+            remote_sdp: None,
+            peer_updates: false,
+            peer_options: false,
         }
     }
 

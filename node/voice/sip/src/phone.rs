@@ -61,10 +61,7 @@ impl Handler for Inbox {
     fn on_invite(&self, invite: IncomingInvite) {
         invite.trying();
         if let Err(refused) = self.0.try_send(invite) {
-            let invite = match refused {
-                mpsc::error::TrySendError::Full(invite)
-                | mpsc::error::TrySendError::Closed(invite) => invite,
-            };
+            let invite = refused.into_inner();
             let response = invite.response(486);
             invite.reject(&response);
         }

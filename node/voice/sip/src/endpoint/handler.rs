@@ -1,8 +1,8 @@
 //! The daemon's side of the endpoint: the trait [`Handler`], and the requests handed to it.
 
-use super::{EndpointCore, StartError};
+use super::{EndpointCore, StartError, tagged_response};
 use crate::credentials::Credentials;
-use crate::leg::{Leg, LegCell, LegMachine, LegSink};
+use crate::leg::{Leg, LegMachine, LegSink};
 use crate::limits;
 use crate::message::{HeaderName, Request, Response, Uri, response_to};
 use crate::token::LegToken;
@@ -35,36 +35,30 @@ pub trait Handler: Send + Sync + 'static {
 
     /// True if this new call is to be refused with 503 before anything is done for it. Asked for each INVITE
     /// that has not come before, so it must be quick.
-    fn is_too_busy(&self, invite: &Request) -> bool {
-        let _ = invite;
+    fn is_too_busy(&self, _invite: &Request) -> bool {
         false
     }
 
     /// The same for a new call to this Request-URI, without a password, at a socket where more comes than this node
     /// can handle.
-    fn should_shed(&self, to: &Uri, room: FloodBudget) -> bool {
-        let _ = to;
+    fn should_shed(&self, _to: &Uri, room: FloodBudget) -> bool {
         room == FloodBudget::UsedUp
     }
 
     /// Nobody at this address has acknowledged our refusal of an INVITE over UDP, which was repeated for 64 · T1.
-    fn on_rejection_ack_timeout(&self, source: IpAddr) {
-        let _ = source;
-    }
+    fn on_rejection_ack_timeout(&self, _source: IpAddr) {}
 
     /// A message for a leg that is not on this node. Returns true when the message was (or will
     /// be) passed to the leg's owner, which reads it with `Endpoint::inject`. After false a
     /// request is answered with 481.
-    fn on_unrouted(&self, token: LegToken, raw: &[u8], flow: Flow) -> bool {
-        let _ = (token, raw, flow);
+    fn on_unrouted(&self, _token: LegToken, _raw: &[u8], _flow: Flow) -> bool {
         false
     }
 
     /// True while this node is about to take over the call with this Call-ID from another node.
     /// The caller's INVITE or CANCEL is then not a new one: the endpoint ignores it, and the
     /// retransmission a moment later finds its transaction.
-    fn is_failover_pending(&self, call_id: &str) -> bool {
-        let _ = call_id;
+    fn is_failover_pending(&self, _call_id: &str) -> bool {
         false
     }
 
@@ -72,75 +66,62 @@ pub trait Handler: Send + Sync + 'static {
     /// `on_unrouted` did not pass it on. Return true only if the call is certainly over in the whole
     /// cluster: then the endpoint acknowledges the answer and ends the dialog it began, or accepts
     /// the BYE.
-    fn on_orphaned_leg(&self, token: LegToken) -> bool {
-        let _ = token;
+    fn on_orphaned_leg(&self, _token: LegToken) -> bool {
         false
     }
 
     /// The far end of an orphaned leg knows now that the call is over.
-    fn on_orphaned_leg_ended(&self, token: LegToken) {
-        let _ = token;
-    }
+    fn on_orphaned_leg_ended(&self, _token: LegToken) {}
 
     /// The credentials for the far end of a leg that is not on any node. Asked for only when the far
     /// end has challenged a BYE.
-    fn credentials(&self, token: LegToken) -> Option<Credentials> {
-        let _ = token;
+    fn credentials(&self, _token: LegToken) -> Option<Credentials> {
         None
     }
 
     /// The flows to the registered phone at the far end of a leg, for use when the connection of
     /// its dialog is closed. `None` if the far end does not register. Called under locks.
-    fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
-        let _ = token;
+    fn flow_resolver(&self, _token: LegToken) -> Option<FlowResolver> {
         None
     }
 
     /// True if the peer of a leg has authenticated, so that its address is not its identity and may change mid-call.
     /// Called without locks.
-    fn may_roam(&self, token: LegToken) -> bool {
-        let _ = token;
+    fn may_roam(&self, _token: LegToken) -> bool {
         false
     }
 
     /// Sends bytes from an address that is not bound on this node. Returns true when they were
     /// (or will be) passed to the node that holds the address, which uses `Endpoint::send_raw`.
-    fn send_via(&self, flow: Flow, bytes: Bytes) -> bool {
-        let _ = (flow, bytes);
+    fn send_via(&self, _flow: Flow, _bytes: Bytes) -> bool {
         false
     }
 
     /// The server to which we may connect over TLS at this address, and how it proves who it is. `None`
     /// for a phone: it has to connect to us.
-    fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer> {
-        let _ = remote;
+    fn tls_server_at(&self, _remote: SocketAddr) -> Option<TlsServer> {
         None
     }
 
     /// The far ends at this address that have to prove who they are when they connect to us over TLS. Others at that
     /// address can connect without a proof: see `Endpoint::is_peer_verified`.
-    fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient> {
-        let _ = remote;
+    fn tls_clients_at(&self, _remote: SocketAddr) -> Vec<TlsClient> {
         Vec::new()
     }
 
     /// The server at this address has proved who it is, or the TLS handshake failed. Then
     /// nothing was sent to it.
-    fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>) {
-        let _ = (remote, outcome);
-    }
+    fn on_tls_handshake(&self, _remote: SocketAddr, _outcome: Result<(), String>) {}
 
     /// True if browsers may connect from pages of this origin, such as `https://crm.example` (RFC 6454).
     /// They must still log in.
-    fn allows_origin(&self, origin: &str) -> bool {
-        let _ = origin;
+    fn allows_origin(&self, _origin: &str) -> bool {
         false
     }
 
     /// True if messages of this leg go out although the endpoint is quiet. `None` stands for registrations,
     /// and for responses to requests outside dialogs.
-    fn sends_without_lease(&self, leg: Option<LegToken>) -> bool {
-        let _ = leg;
+    fn sends_without_lease(&self, _leg: Option<LegToken>) -> bool {
         false
     }
 }
@@ -286,7 +267,7 @@ impl IncomingInvite {
     /// Gives no answer at all, as if the INVITE had not arrived. A caller over UDP repeats it.
     pub fn discard(mut self) {
         self.settled = true;
-        self.core.abandon(&self.key);
+        self.core.table.abandon(&self.key);
     }
 
     /// Makes a leg for the call. If the caller has cancelled meanwhile, the leg reports
@@ -299,9 +280,7 @@ impl IncomingInvite {
         let core = &self.core;
         let (key, request) = (self.key.clone(), Arc::clone(&self.request));
         let machine = LegMachine::incoming(core, token, key, request, self.flow, sink);
-        let cell = Arc::new(LegCell {
-            machine: Mutex::new(machine),
-        });
+        let cell = Arc::new(Mutex::new(machine));
         if let Err(error) = core.add_leg(token, Arc::clone(&cell)) {
             let busy = self.response(503);
             let busy = busy.with_header(HeaderName::RetryAfter, retry_after());
@@ -313,7 +292,7 @@ impl IncomingInvite {
                 core.remove_leg(token);
                 return Err(StartError::Gone);
             }
-            Some(true) => cell.machine.lock().on_cancel(core),
+            Some(true) => cell.lock().on_cancel(core),
             Some(false) => core
                 .transport
                 .retain_flow(&self.flow, limits::CALL_FLOW_KEPT),
@@ -342,10 +321,5 @@ impl Drop for IncomingInvite {
 }
 
 fn final_response(core: &EndpointCore, request: &Request, status: u16) -> Response {
-    let tag = format!("{:016x}", rand::random::<u64>());
-    let mut response = response_to(request, status, "", Some(&tag));
-    response
-        .headers
-        .push(HeaderName::Server, core.product.as_str());
-    response
+    tagged_response(request, status).with_header(HeaderName::Server, &core.product)
 }

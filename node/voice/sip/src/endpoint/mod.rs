@@ -25,7 +25,7 @@ use crate::ladder::{Ladder, TracedMessage};
 use crate::leg::{InviteSpec, Leg, LegCell, LegMachine, LegSink};
 use crate::limits;
 use crate::message::{HeaderName, Method, Request, Response, Scheme, format_host, response_to};
-use crate::stats::{DropReason, Stats};
+use crate::stats::Stats;
 use crate::subscription::EventPackage;
 use crate::timer::{Intervals, LegTimer, TimerEvent, Timers};
 use crate::token::{BRANCH_COOKIE, LegToken, TokenKey};
@@ -49,6 +49,10 @@ use tokio::sync::oneshot;
 
 /// The extensions that we offer (RFC 3262, RFC 4028, RFC 3891).
 pub(crate) const SUPPORTED: &str = "100rel, timer, replaces";
+
+/// The value of our Allow header.
+pub(crate) const ALLOW: &str =
+    "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -91,21 +95,23 @@ impl std::fmt::Debug for Endpoint {
 /// State shared by the endpoint, its legs and its transactions.
 pub(crate) struct EndpointCore {
     me: Weak<EndpointCore>,
-    transport: Arc<Transport>,
+    pub(crate) transport: Arc<Transport>,
     lease: Mutex<wire::SendLease>,
-    table: TransactionTable,
+    pub(crate) table: TransactionTable,
     timers: Timers,
     legs: Vec<Mutex<HashMap<LegToken, Arc<LegCell>>>>,
     leg_count: AtomicUsize,
-    tokens: TokenKey,
-    handler: Arc<dyn Handler>,
-    intervals: Intervals,
+    pub(crate) tokens: TokenKey,
+    pub(crate) handler: Arc<dyn Handler>,
+    pub(crate) intervals: Intervals,
     product: String,
-    byes_wait: bool,
+    /// The 200 to a BYE waits until the end of the call is committed. That holds for a quiet node too: it
+    /// may be about to die, or to lose its calls to another node.
+    pub(crate) byes_wait: bool,
     /// The router in front of our addresses, if there is one.
     public: RwLock<Option<PublicAddress>>,
     tracer: Tracer,
-    stats: Arc<Stats>,
+    pub(crate) stats: Arc<Stats>,
     tasks: Mutex<Vec<tokio::task::JoinHandle<()>>>,
 }
 
@@ -247,7 +253,7 @@ impl Endpoint {
     /// True while a flow can be used. Except over UDP, that needs a connection to the peer.
     #[must_use]
     pub fn is_flow_alive(&self, flow: &Flow) -> bool {
-        self.core.is_flow_alive(flow)
+        self.core.transport.is_flow_alive(flow)
     }
 
     /// Completes when the connection that a flow has now is closed; at once if it has none.
@@ -297,12 +303,10 @@ impl Endpoint {
         let token = spec.token;
         let mut machine = LegMachine::outgoing(&self.core, &spec, sink);
         machine.router = router;
-        let cell = Arc::new(LegCell {
-            machine: Mutex::new(machine),
-        });
+        let cell = Arc::new(Mutex::new(machine));
         self.core.add_leg(token, Arc::clone(&cell))?;
         let flow = spec.flow;
-        cell.machine.lock().start_invite(&self.core, spec);
+        cell.lock().start_invite(&self.core, spec);
         self.retain_flow(&flow, limits::CALL_FLOW_KEPT);
         Ok(self.leg_handle(token))
     }
@@ -314,9 +318,9 @@ impl Endpoint {
     /// [`StartError`] when the leg cannot be kept.
     pub fn import(&self, dialog: Dialog, epoch: u32, sink: LegSink) -> Result<Leg, StartError> {
         let token = dialog.token;
-        let cell = Arc::new(LegCell {
-            machine: Mutex::new(LegMachine::imported(dialog, epoch, sink, &self.core)),
-        });
+        let cell = Arc::new(Mutex::new(LegMachine::imported(
+            dialog, epoch, sink, &self.core,
+        )));
         self.core.add_leg(token, cell)?;
         Ok(self.leg_handle(token))
     }
@@ -349,12 +353,10 @@ impl Endpoint {
             return Err(StartError::Gone);
         }
         let machine = LegMachine::restored(core, (token, epoch), key.clone(), request, flow, sink);
-        let cell = Arc::new(LegCell {
-            machine: Mutex::new(machine),
-        });
+        let cell = Arc::new(Mutex::new(machine));
         core.add_leg(token, Arc::clone(&cell))?;
         if core.table.attach_leg(&key, token) == Some(true) {
-            cell.machine.lock().on_cancel(core);
+            cell.lock().on_cancel(core);
         }
         Ok(self.leg_handle(token))
     }
@@ -449,7 +451,7 @@ impl Endpoint {
             if !credentials.is_some_and(|own| own.answer_challenge(&mut request, &response)) {
                 break;
             }
-            let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
+            let number = request.headers.cseq_number();
             renumber(&mut request, number + 1);
             response = self.exchange(&mut request, flow).await?;
         }
@@ -510,6 +512,12 @@ impl Endpoint {
     }
 }
 
+/// A response with a random To tag, unless the request has one.
+fn tagged_response(request: &Request, status: u16) -> Response {
+    let tag = format!("{:016x}", rand::random::<u64>());
+    response_to(request, status, "", Some(&tag))
+}
+
 async fn run_timers(core: Arc<EndpointCore>) {
     let mut due = Vec::new();
     loop {
@@ -527,7 +535,7 @@ async fn keep_flows(core: Arc<EndpointCore>) {
         for shard in &core.legs {
             let legs: Vec<Arc<LegCell>> = shard.lock().values().map(Arc::clone).collect();
             for leg in legs {
-                if let Some(flow) = leg.machine.lock().flow_in_use() {
+                if let Some(flow) = leg.lock().flow_in_use() {
                     core.transport.retain_flow(&flow, limits::CALL_FLOW_KEPT);
                 }
             }
@@ -551,7 +559,7 @@ impl EndpointCore {
                     Some(ClientOwner::Leg(token)) => {
                         let method = key.method();
                         if let (Some(cell), Some(method)) = (self.leg(token), method) {
-                            cell.machine.lock().on_no_response(self, &method);
+                            cell.lock().on_no_response(self, &method);
                         }
                     }
                     Some(ClientOwner::Once(tell)) => tell(None),
@@ -560,7 +568,7 @@ impl EndpointCore {
             }
             TimerEvent::Leg(token, timer, generation) => {
                 if let Some(cell) = self.leg(token) {
-                    cell.machine.lock().on_timer(self, timer, generation);
+                    cell.lock().on_timer(self, timer, generation);
                 }
             }
         }
@@ -569,9 +577,7 @@ impl EndpointCore {
     fn legs_of(&self, token: LegToken) -> &Mutex<HashMap<LegToken, Arc<LegCell>>> {
         let mixed = token.index ^ u64::from(token.n).rotate_left(17);
         let at = usize::try_from(mixed % limits::SHARDS as u64).unwrap_or(0);
-        self.legs
-            .get(at)
-            .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
+        &self.legs[at]
     }
 
     pub(crate) fn leg(&self, token: LegToken) -> Option<Arc<LegCell>> {
@@ -597,14 +603,6 @@ impl EndpointCore {
         }
     }
 
-    pub(crate) fn token_key(&self) -> &TokenKey {
-        &self.tokens
-    }
-
-    pub(crate) fn intervals(&self) -> &Intervals {
-        &self.intervals
-    }
-
     pub(crate) fn arm_leg(
         &self,
         token: LegToken,
@@ -621,45 +619,15 @@ impl EndpointCore {
             .respond(self, key, response.status, response.to_bytes());
     }
 
-    /// True when the 200 to a BYE waits until the end of the call is committed. That holds for a quiet
-    /// node too: it may be about to die, or to lose its calls to another node.
-    pub(crate) fn defers_bye_response(&self) -> bool {
-        self.byes_wait
-    }
-
-    /// Drops a server transaction that will never be answered here.
-    pub(crate) fn abandon(&self, key: &TransactionKey) {
-        self.table.abandon(key);
-    }
-
-    /// Stops retransmitting a request. Its responses are still delivered.
-    pub(crate) fn stop_retransmitting(&self, key: &TransactionKey) {
-        self.table.stop_retransmitting(key);
-    }
-
     pub(crate) fn request_of(&self, response: &Response) -> Option<Request> {
         let (via, cseq) = (response.headers.via_ref()?, response.headers.cseq()?);
         self.table
             .request(&TransactionKey::for_client(via.branch()?, &cseq.method))
     }
 
-    /// The flows to the registered phone at the far end of a leg.
-    pub(crate) fn flow_resolver(&self, token: LegToken) -> Option<FlowResolver> {
-        self.handler.flow_resolver(token)
-    }
-
-    /// True while a flow can be used. Except over UDP, that needs a connection to the peer.
-    pub(crate) fn is_flow_alive(&self, flow: &Flow) -> bool {
-        self.transport.is_flow_alive(flow)
-    }
-
     /// True while this node serves our address of a flow.
     pub(crate) fn is_bound(&self, flow: &Flow) -> bool {
         self.transport.bound_for(flow.local.ip()).is_some()
-    }
-
-    pub(crate) fn count_drop(&self, cause: DropReason) {
-        self.stats.count_dropped(cause);
     }
 
     /// Sends outside any transaction: an ACK for a 2xx, or a repeated 2xx.
@@ -781,14 +749,9 @@ impl EndpointCore {
         branch
     }
 
-    pub(crate) fn allowed_methods(&self) -> &'static str {
-        "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE, PRACK, REFER, REGISTER, SUBSCRIBE"
-    }
-
     pub(crate) fn options_response(&self, request: &Request) -> Response {
-        let tag = format!("{:016x}", rand::random::<u64>());
-        response_to(request, 200, "", Some(&tag))
-            .with_header(HeaderName::Allow, self.allowed_methods())
+        tagged_response(request, 200)
+            .with_header(HeaderName::Allow, ALLOW)
             .with_header(HeaderName::Accept, "application/sdp")
             .with_header(HeaderName::Supported, SUPPORTED)
             .with_header(HeaderName::AllowEvents, EventPackage::allow_events())

@@ -107,7 +107,7 @@ impl Endpoint {
 
     fn cancel_numbered(&self, invite: &OrphanedInvite, number: u32) {
         let core = &self.core;
-        let tokens = core.token_key();
+        let tokens = &core.tokens;
         let mut request = new_request(Method::Cancel, invite.target.clone());
         let headers = &mut request.headers;
         for route in &invite.route {
@@ -181,29 +181,20 @@ impl EndpointCore {
         let local_tag = local.tag().unwrap_or("").to_owned();
         local.params.clear();
         remote.params.clear();
+        let (call_id, target) = (headers.call_id().to_owned(), remote.uri.clone());
         let mut dialog = Dialog {
-            token,
-            role: Role::Uac,
-            call_id: headers.call_id().to_owned(),
-            local_tag,
-            remote_tag: String::new(),
-            local,
-            remote_target: remote.uri.clone(),
-            remote,
-            path: Vec::new(),
-            route_set: Vec::new(),
             local_cseq: cseq.number,
-            remote_cseq: None,
             invite_cseq: cseq.number,
             acked: false,
-            flow,
-            session: None,
-            min_se_s: 0,
-            sdp_version: 0,
-            local_sdp: None,
-            remote_sdp: None,
-            peer_updates: false,
-            peer_options: false,
+            ..Dialog::new(
+                token,
+                Role::Uac,
+                call_id,
+                local_tag,
+                (local, remote),
+                target,
+                flow,
+            )
         };
         if !response.is_success() {
             // The ACK for a refusal belongs to the INVITE's transaction.
@@ -269,7 +260,7 @@ impl EndpointCore {
         let own = own.filter(|_| is_challenge && bye.challenges < limits::CHALLENGES_MAX);
         if own.is_some_and(|own| own.answer_challenge(&mut bye.request, answer)) {
             bye.challenges += 1;
-            let number = bye.request.headers.cseq().map_or(0, |cseq| cseq.number);
+            let number = bye.request.headers.cseq_number();
             renumber(&mut bye.request, number + 1);
             return self.send_orphan_bye(bye);
         }

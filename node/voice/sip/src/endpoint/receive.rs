@@ -1,7 +1,7 @@
 //! Handles messages that arrived, in the order of RFC 3261 §8.2, §12.2.2, §17 and §18.
 
-use super::EndpointCore;
 use super::handler::{IncomingInvite, IncomingRequest, retry_after};
+use super::{ALLOW, EndpointCore, tagged_response};
 use crate::leg::RequestSource;
 use crate::limits;
 use crate::message::{
@@ -100,7 +100,7 @@ impl EndpointCore {
         let key = TransactionKey::for_client(branch, &cseq.method);
         match self.table.on_response(self, &key, response) {
             Some(ClientOwner::Leg(token)) => match self.leg(token) {
-                Some(cell) => cell.machine.lock().on_response(self, response),
+                Some(cell) => cell.lock().on_response(self, response),
                 // The leg was given up meanwhile; its transaction still receives repeated
                 // responses.
                 None => self.on_stray_response(branch, response, arrived),
@@ -126,7 +126,7 @@ impl EndpointCore {
                     .cseq()
                     .is_some_and(|c| c.method == Method::Invite);
                 if invite && response.is_success() {
-                    cell.machine.lock().on_response(self, response);
+                    cell.lock().on_response(self, response);
                 } else {
                     self.stats.count_dropped(DropReason::UnmatchedResponse);
                 }
@@ -210,7 +210,7 @@ impl EndpointCore {
             AckMatch::Refusal | AckMatch::Over => return,
             AckMatch::RefusedElsewhere(leg) => {
                 if let Some(cell) = leg.and_then(|leg| self.leg(leg)) {
-                    cell.machine.lock().on_cancel(self);
+                    cell.lock().on_cancel(self);
                 }
                 return;
             }
@@ -220,7 +220,7 @@ impl EndpointCore {
             return self.stats.count_dropped(DropReason::UnmatchedAck);
         };
         match self.leg(token) {
-            Some(cell) => cell.machine.lock().on_ack(self, request),
+            Some(cell) => cell.lock().on_ack(self, request),
             None => {
                 if !self.pass_on(token, arrived) {
                     self.stats.count_dropped(DropReason::UnmatchedAck);
@@ -237,7 +237,7 @@ impl EndpointCore {
             CancelEffect::Leg(token) => {
                 self.respond(key, &response_to(request, 200, "", None));
                 if let Some(cell) = self.leg(token) {
-                    cell.machine.lock().on_cancel(self);
+                    cell.lock().on_cancel(self);
                 }
             }
             CancelEffect::Pending(pending) => {
@@ -256,11 +256,9 @@ impl EndpointCore {
         request: &Arc<Request>,
         arrived: &Arrived<'_>,
     ) {
-        if let Some((status, name, value)) = self.refusal(request) {
-            let mut response = response_to(request, status, "", None);
-            if let Some(name) = name {
-                response.headers.push(name, value);
-            }
+        if let Some(response) =
+            Self::refusal(request, |status| response_to(request, status, "", None))
+        {
             return self.respond(key, &response);
         }
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
@@ -276,21 +274,18 @@ impl EndpointCore {
         if request.method == Method::Invite {
             self.table.attach_leg(key, token);
         }
-        let is_new_flow = cell.machine.lock().flow_in_use() != Some(arrived.flow);
+        let is_new_flow = cell.lock().flow_in_use() != Some(arrived.flow);
         let source = RequestSource {
             flow: arrived.flow,
             is_relayed: arrived.injected,
             may_roam: is_new_flow && self.handler.may_roam(token),
         };
-        cell.machine.lock().on_request(self, key, request, source);
+        cell.lock().on_request(self, key, request, source);
     }
 
     fn on_new_request(&self, key: TransactionKey, request: Arc<Request>, arrived: &Arrived<'_>) {
-        if let Some((status, name, value)) = self.refusal(&request) {
-            let mut response = self.tagged(&request, status);
-            if let Some(name) = name {
-                response.headers.push(name, value);
-            }
+        if let Some(response) = Self::refusal(&request, |status| tagged_response(&request, status))
+        {
             return self.respond(&key, &response);
         }
         if self.table.is_merged(&key, &request) {
@@ -322,30 +317,21 @@ impl EndpointCore {
         }
     }
 
-    fn tagged(&self, request: &Request, status: u16) -> Response {
-        let tag = format!("{:016x}", rand::random::<u64>());
-        response_to(request, status, "", Some(&tag))
-    }
-
     fn refuse(&self, key: &TransactionKey, request: &Request, status: u16) {
-        self.respond(key, &self.tagged(request, status));
+        self.respond(key, &tagged_response(request, status));
     }
 
     /// The checks of RFC 3261 §8.2.1 to §8.2.3. Returns the refusal of a request that fails one.
-    fn refusal(&self, request: &Request) -> Option<(u16, Option<HeaderName>, String)> {
+    fn refusal(request: &Request, response: impl Fn(u16) -> Response) -> Option<Response> {
         let headers = &request.headers;
         if matches!(request.method, Method::Notify | Method::Other(_)) {
-            return Some((
-                405,
-                Some(HeaderName::Allow),
-                self.allowed_methods().to_owned(),
-            ));
+            return Some(response(405).with_header(HeaderName::Allow, ALLOW));
         }
         if !matches!(request.uri.scheme, Scheme::Sip | Scheme::Sips | Scheme::Tel) {
-            return Some((416, None, String::new()));
+            return Some(response(416));
         }
         if headers.max_forwards() == Some(0) && request.method != Method::Options {
-            return Some((483, None, String::new()));
+            return Some(response(483));
         }
         let unknown: Vec<&str> = headers
             .list(&HeaderName::Require)
@@ -353,19 +339,19 @@ impl EndpointCore {
             .filter(|tag| !tag.is_empty() && !is_supported(&request.method, tag))
             .collect();
         if !unknown.is_empty() {
-            return Some((420, Some(HeaderName::Unsupported), unknown.join(", ")));
+            return Some(response(420).with_header(HeaderName::Unsupported, unknown.join(", ")));
         }
         if matches!(request.method, Method::Invite | Method::Update) && too_short_session(headers) {
             let least = limits::SESSION_INTERVAL_MIN_S.to_string();
-            return Some((422, Some(HeaderName::MinSe), least));
+            return Some(response(422).with_header(HeaderName::MinSe, least));
         }
         if matches!(
             request.method,
             Method::Invite | Method::Update | Method::Prack
         ) {
             if message::classify_body(headers, &request.body) == BodyContent::Foreign {
-                let accepted = "application/sdp, multipart/mixed".to_owned();
-                return Some((415, Some(HeaderName::Accept), accepted));
+                let accepted = "application/sdp, multipart/mixed";
+                return Some(response(415).with_header(HeaderName::Accept, accepted));
             }
             let accept = headers.list(&HeaderName::Accept);
             let takes_sdp = accept.is_empty()
@@ -377,7 +363,7 @@ impl EndpointCore {
                         .any(|fits| kind.eq_ignore_ascii_case(fits))
                 });
             if !takes_sdp {
-                return Some((406, None, String::new()));
+                return Some(response(406));
             }
         }
         None

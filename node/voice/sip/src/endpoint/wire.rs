@@ -49,14 +49,6 @@ impl Endpoint {
 }
 
 impl EndpointCore {
-    pub(crate) fn retain_flow(&self, flow: &Flow, lasts: Duration) {
-        self.transport.retain_flow(flow, lasts);
-    }
-
-    pub(crate) fn is_pending(&self, key: &TransactionKey) -> bool {
-        self.table.is_pending(key)
-    }
-
     /// Resends a pending request over another flow. It keeps its branch, so a peer that has it sees a retransmission.
     pub(crate) fn resend(
         &self,

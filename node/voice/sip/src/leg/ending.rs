@@ -27,14 +27,14 @@ pub(super) struct ByeDelivery {
 impl LegMachine {
     pub(super) fn deliver_bye(&mut self, core: &EndpointCore) {
         if self.dialog.flow.protocol.is_reliable()
-            && let Some(ways) = core.flow_resolver(self.token)
+            && let Some(ways) = core.handler.flow_resolver(self.token)
         {
             self.bye_delivery = Some(ByeDelivery {
                 ways,
                 own: self.dialog.flow,
                 tried: Vec::new(),
                 delivered: false,
-                until: Instant::now() + core.intervals().transaction_timeout(),
+                until: Instant::now() + core.intervals.transaction_timeout(),
             });
             return self.try_next_bye_flow(core);
         }
@@ -45,12 +45,14 @@ impl LegMachine {
     /// is registered on now. With several registered flows it could be another phone's, so
     /// nothing changes.
     pub(super) fn follow_reconnect(&mut self, core: &EndpointCore) {
-        if !self.dialog.flow.protocol.is_reliable() || core.is_flow_alive(&self.dialog.flow) {
+        if !self.dialog.flow.protocol.is_reliable()
+            || core.transport.is_flow_alive(&self.dialog.flow)
+        {
             return;
         }
-        let ways = core.flow_resolver(self.token).map(|ways| ways());
+        let ways = core.handler.flow_resolver(self.token).map(|ways| ways());
         if let Some([way]) = ways.as_deref()
-            && core.is_flow_alive(way)
+            && core.transport.is_flow_alive(way)
         {
             self.dialog.flow = *way;
         }
@@ -81,22 +83,23 @@ impl LegMachine {
         let registered = (bye_delivery.ways)();
         let is_own = |flow: &Flow| flow.connection == own.connection && flow.remote == own.remote;
         let mut ways = registered;
-        if ways.iter().any(is_own) && core.is_flow_alive(&own) {
+        if ways.iter().any(is_own) && core.transport.is_flow_alive(&own) {
             ways.retain(|flow| !is_own(flow));
             ways.insert(0, own);
-        } else if bye_delivery.tried.is_empty() || core.is_flow_alive(&own) {
+        } else if bye_delivery.tried.is_empty() || core.transport.is_flow_alive(&own) {
             // No phone is registered over this flow, but the peer may be reachable all the same.
             ways.push(own);
         }
         let next = ways.into_iter().find(|flow| {
-            !bye_delivery.tried.contains(flow) && (core.is_flow_alive(flow) || *flow == own)
+            !bye_delivery.tried.contains(flow)
+                && (core.transport.is_flow_alive(flow) || *flow == own)
         });
         if let Some(flow) = next {
             bye_delivery.tried.push(flow);
             self.dialog.flow = flow;
             self.send_bye_request(core);
         }
-        self.arm(core, LegTimer::ByeUnanswered, core.intervals().t1 * 2);
+        self.arm(core, LegTimer::ByeUnanswered, core.intervals.t1 * 2);
     }
 
     /// True unless our BYE has gone out over another flow before. Each further one is a request of its

@@ -45,9 +45,7 @@ pub(super) enum Phase {
     Over,
 }
 
-pub(crate) struct LegCell {
-    pub(crate) machine: Mutex<LegMachine>,
-}
+pub(crate) type LegCell = Mutex<LegMachine>;
 
 pub(crate) struct LegMachine {
     pub(super) token: LegToken,
@@ -173,11 +171,11 @@ impl LegMachine {
         let mut dialog = has_dialog.then(|| self.dialog.clone())?;
         let answering = self.answering.as_ref().filter(|one| !one.awaits_ack());
         let update = self.offered.as_ref().map(|(_, request)| request);
-        let open = update.or(answering.map(UasInvite::request));
+        let open = update.or(answering.map(|invite| &invite.request));
         if let Some(open) = open.filter(|_| self.phase == Phase::Up) {
             // The next owner has not answered this change. The peer will repeat it, and its number
             // must then count as new.
-            let number = open.headers.cseq().map_or(0, |cseq| cseq.number);
+            let number = open.headers.cseq_number();
             dialog.remote_cseq = number.checked_sub(1);
         }
         Some(dialog)
@@ -412,7 +410,7 @@ impl LegMachine {
         request: &Arc<Request>,
         source: RequestSource,
     ) {
-        let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
+        let number = request.headers.cseq_number();
         if !self.is_from_peer(request) {
             // Our tag matches and the peer's does not: this is another fork of our INVITE,
             // already ended.
@@ -459,7 +457,7 @@ impl LegMachine {
     pub(super) fn check_rate_limit(&mut self, core: &EndpointCore) -> bool {
         let left = self.allowance.take(Instant::now());
         if !left {
-            core.count_drop(DropReason::LegFlooded);
+            core.stats.count_dropped(DropReason::LegFlooded);
         }
         left
     }
@@ -475,27 +473,27 @@ impl LegMachine {
     /// Drops the transactions of a leg that is given up without telling the peer.
     pub(super) fn drop_transactions(&mut self, core: &EndpointCore) {
         if let Some(answering) = self.answering.take() {
-            core.abandon(answering.key());
+            core.table.abandon(&answering.key);
         }
         if let Some((key, _)) = self.offered.take() {
-            core.abandon(&key);
+            core.table.abandon(&key);
         }
         if let Some((key, _)) = self.refer.take().and_then(|refer| refer.open) {
-            core.abandon(&key);
+            core.table.abandon(&key);
         }
         if let Some((key, _)) = self.held_bye.take() {
-            core.abandon(&key);
+            core.table.abandon(&key);
         }
     }
 
     fn on_bye(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Request) {
         let ok = response_to(request, 200, "", None);
-        if self.phase == Phase::Up && core.defers_bye_response() {
+        if self.phase == Phase::Up && core.byes_wait {
             self.held_bye = Some((key.clone(), ok));
             self.arm(
                 core,
                 LegTimer::HeldBye,
-                core.intervals().scale(limits::BYE_HELD),
+                core.intervals.scale(limits::BYE_HELD),
             );
         } else {
             core.respond(key, &ok);
@@ -562,7 +560,7 @@ impl LegMachine {
                     self.phase = Phase::EndingOnAck;
                 } else if self.awaits_answer() {
                     self.phase = Phase::EndingOnAnswer;
-                    self.arm(core, LegTimer::Unanswered, core.intervals().t1 * 2);
+                    self.arm(core, LegTimer::Unanswered, core.intervals.t1 * 2);
                 } else {
                     self.send_bye(core, LegEndedBy::Us);
                 }
@@ -626,11 +624,7 @@ impl LegMachine {
         ] {
             self.disarm(timer);
         }
-        self.arm(
-            core,
-            LegTimer::Linger,
-            core.intervals().transaction_timeout(),
-        );
+        self.arm(core, LegTimer::Linger, core.intervals.transaction_timeout());
         self.emit(event);
     }
 }

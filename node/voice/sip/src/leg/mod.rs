@@ -203,9 +203,14 @@ impl Leg {
         &self,
         act: impl FnOnce(&mut LegMachine, &EndpointCore) -> Result<T, LegError>,
     ) -> Result<T, LegError> {
-        let cell = self.core.leg(self.token).ok_or(LegError::Gone)?;
-        let mut machine = cell.machine.lock();
-        act(&mut machine, &self.core)
+        self.if_present(|machine| act(machine, &self.core))
+            .ok_or(LegError::Gone)?
+    }
+
+    /// Runs `act` with the leg locked; `None` if the leg is gone.
+    fn if_present<T>(&self, act: impl FnOnce(&mut LegMachine) -> T) -> Option<T> {
+        let cell = self.core.leg(self.token)?;
+        Some(act(&mut cell.lock()))
     }
 
     /// UAS: sends a provisional response, 101 to 199. If the peer requires reliable ones, it is
@@ -221,28 +226,20 @@ impl Leg {
     /// UAS: true if a provisional response has to carry our offer.
     #[must_use]
     pub fn needs_offer(&self) -> bool {
-        self.with(|machine, _| Ok(machine.needs_offer()))
+        self.if_present(|machine| machine.needs_offer())
             .unwrap_or(false)
     }
 
     /// Says with whom the peer is connected, by these headers. They stand in our responses to its
     /// INVITE. If the call is up, and the peer allows UPDATE, it is told at once.
     pub fn set_connected_identity(&self, identity: Vec<(HeaderName, String)>) {
-        // A leg that is gone shows nothing.
-        let _ = self.with(|machine, core| {
-            machine.set_connected_identity(core, identity);
-            Ok(())
-        });
+        self.if_present(|machine| machine.set_connected_identity(&self.core, identity));
     }
 
     /// Says that the leg leads to a conference, which the peer reaches by this user part. Our Contact names
     /// it from now on.
     pub fn set_conference_focus(&self, user: &str) {
-        // A leg that is gone leads nowhere.
-        let _ = self.with(|machine, _| {
-            machine.focus = Some(escape_user(user));
-            Ok(())
-        });
+        self.if_present(|machine| machine.focus = Some(escape_user(user)));
     }
 
     /// UAS: answers 200; repeated until the ACK comes.
@@ -256,21 +253,15 @@ impl Leg {
     /// UAS: says that the source of the INVITE may be forged. Our answer then waits for its ACK, or
     /// for a PRACK before it, no longer than [`ACK_HURRIED`](crate::limits::ACK_HURRIED).
     pub fn shorten_ack_timeout(&self) {
-        // A leg that is gone waits for nothing.
-        let _ = self.with(|machine, _| {
-            machine.ack_hurried = true;
-            Ok(())
-        });
+        self.if_present(|machine| machine.ack_hurried = true);
     }
 
     /// UAS: our answer waits no longer for its ACK, or for a PRACK before it. The leg ends as if that time had run
     /// out. Does nothing if neither is awaited.
     pub fn expire_ack_timeout(&self) {
-        // A leg that is gone waits for nothing.
-        let _ = self.with(|machine, core| {
-            machine.expire(core, LegTimer::AckOverdue);
-            machine.expire(core, LegTimer::PrackOverdue);
-            Ok(())
+        self.if_present(|machine| {
+            machine.expire(&self.core, LegTimer::AckOverdue);
+            machine.expire(&self.core, LegTimer::PrackOverdue);
         });
     }
 
@@ -308,20 +299,12 @@ impl Leg {
     /// From now on, answers challenges to our requests with these credentials. A leg that was taken
     /// over or comes from the peer has none by itself.
     pub fn authenticate_as(&self, credentials: Credentials) {
-        // A leg that is gone sends nothing.
-        let _ = self.with(|machine, _| {
-            machine.credentials = Some(credentials);
-            Ok(())
-        });
+        self.if_present(|machine| machine.credentials = Some(credentials));
     }
 
     /// From now on, requests follow Record-Route and Contact within the addresses of a trunk.
     pub fn set_trunk_router(&self, router: TrunkRouter) {
-        // A leg that is gone sends nothing.
-        let _ = self.with(|machine, _| {
-            machine.router = Some(router);
-            Ok(())
-        });
+        self.if_present(|machine| machine.router = Some(router));
     }
 
     /// UAC: acknowledges the 2xx, with the answer when the 2xx carried the offer.
@@ -377,10 +360,7 @@ impl Leg {
     /// only with [`EndpointConfig::byes_wait`](crate::endpoint::EndpointConfig::byes_wait).
     pub fn confirm_end(&self) {
         // A leg that is gone has answered its BYE already.
-        let _ = self.with(|machine, core| {
-            machine.confirm_end(core);
-            Ok(())
-        });
+        self.if_present(|machine| machine.confirm_end(&self.core));
     }
 
     /// Sends a re-INVITE, with an offer or asking for one. It is tried again after 491 and 500.
@@ -434,7 +414,7 @@ impl Leg {
     /// True while a re-INVITE or UPDATE of the peer waits for our answer. The peer may cancel it.
     #[must_use]
     pub fn has_pending_reinvite(&self) -> bool {
-        self.with(|machine, _| Ok(machine.has_pending_reinvite()))
+        self.if_present(|machine| machine.has_pending_reinvite())
             .unwrap_or(false)
     }
 
@@ -484,7 +464,7 @@ impl Leg {
     /// one: a machine that follows a script ends its call when another message comes than the next one of the script.
     #[must_use]
     pub fn supports_options(&self) -> bool {
-        self.with(|machine, _| Ok(machine.dialog.peer_options))
+        self.if_present(|machine| machine.dialog.peer_options)
             .unwrap_or(false)
     }
 
@@ -492,7 +472,7 @@ impl Leg {
     /// of ours, and not for a leg that was taken over.
     #[must_use]
     pub fn can_probe_with_ok(&self) -> bool {
-        self.with(|machine, _| Ok(machine.can_probe_with_ok()))
+        self.if_present(|machine| machine.can_probe_with_ok())
             .unwrap_or(false)
     }
 
@@ -517,36 +497,31 @@ impl Leg {
     /// gone.
     #[must_use]
     pub fn has_response(&self) -> bool {
-        self.with(|machine, _| Ok(machine.has_response()))
+        self.if_present(|machine| machine.has_response())
             .unwrap_or(true)
     }
 
     /// True while our re-INVITE has had no final response, not even one that asks for a retry.
     #[must_use]
     pub fn is_reinvite_unanswered(&self) -> bool {
-        self.with(|machine, _| Ok(machine.is_reinvite_unanswered()))
+        self.if_present(|machine| machine.is_reinvite_unanswered())
             .unwrap_or(false)
     }
 
     #[must_use]
     pub fn flow(&self) -> Option<Flow> {
-        let flow = self.with(|machine, _| Ok(machine.flow_in_use()));
-        flow.ok().flatten()
+        self.if_present(|machine| machine.flow_in_use())?
     }
 
     /// The dialog as it is now, for a checkpoint; `None` before one exists.
     #[must_use]
     pub fn dialog(&self) -> Option<Dialog> {
-        self.with(|machine, _| Ok(machine.snapshot()))
-            .ok()
-            .flatten()
+        self.if_present(|machine| machine.snapshot())?
     }
 
     /// Drops the leg without telling the peer, for example because another node took it over.
     pub fn detach(&self) {
-        if let Some(cell) = self.core.leg(self.token) {
-            cell.machine.lock().drop_transactions(&self.core);
-        }
+        self.if_present(|machine| machine.drop_transactions(&self.core));
         self.core.remove_leg(self.token);
     }
 }

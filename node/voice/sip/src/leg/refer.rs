@@ -26,7 +26,7 @@ impl LegMachine {
         request: &Arc<Request>,
     ) {
         let answer = |status| core.respond(key, &response_to(request, status, "", None));
-        let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
+        let number = request.headers.cseq_number();
         if self.phase != Phase::Up {
             return answer(481);
         }

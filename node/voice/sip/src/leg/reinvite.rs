@@ -6,8 +6,9 @@ use super::{LegError, LegEvent};
 use crate::dialog::Role;
 use crate::endpoint::EndpointCore;
 use crate::limits;
-use crate::message::{HeaderName, Response};
+use crate::message::Response;
 use crate::timer::LegTimer;
+use crate::transaction::renumber;
 use std::time::Duration;
 
 impl LegMachine {
@@ -36,7 +37,7 @@ impl LegMachine {
         self.reminder = None;
         let before = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
         let had_offer = sdp.is_some();
-        let request = self.invite_request(core, sdp);
+        let request = self.invite_request(sdp);
         let mut calling = UacInvite::new(request.clone(), had_offer);
         calling.refresh = refresh;
         self.calling = Some(calling);
@@ -112,7 +113,7 @@ impl LegMachine {
             (491, _) => Duration::from_millis(rand::random_range(0..=200_u64) * 10),
             (_, seconds) => Duration::from_secs(u64::from(seconds.unwrap_or(1).min(10))),
         };
-        core.intervals().scale(wait)
+        core.intervals.scale(wait)
     }
 
     pub(super) fn retry_reinvite(&mut self, core: &EndpointCore) {
@@ -121,7 +122,7 @@ impl LegMachine {
         }
         if self.answering.is_some() || self.offered.is_some() {
             // The peer's change came first: ours follows when that one is finished.
-            return self.arm(core, LegTimer::Glare, core.intervals().t1);
+            return self.arm(core, LegTimer::Glare, core.intervals.t1);
         }
         let Some(calling) = &mut self.calling else {
             return;
@@ -144,10 +145,7 @@ impl LegMachine {
         let cseq = self.dialog.local_cseq;
         calling.cseq = cseq;
         calling.backing_off = false;
-        request.headers.remove(&HeaderName::Via);
-        request
-            .headers
-            .set(HeaderName::CSeq, format!("{cseq} INVITE"));
+        renumber(&mut request, cseq);
         self.send_invite(core, request);
     }
 

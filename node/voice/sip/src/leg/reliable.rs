@@ -6,7 +6,6 @@
 //! begins several of these.
 
 use super::machine::{LegMachine, Phase};
-use super::uas::UasInvite;
 use super::{LegEndedBy, LegEvent};
 use crate::dialog::{CSeqOrder, advance_cseq};
 use crate::endpoint::EndpointCore;
@@ -55,7 +54,7 @@ impl ReliableProvisionals {
     pub(super) fn for_invite(invite: &Request) -> Option<Self> {
         let headers = &invite.headers;
         headers.has_token(&HeaderName::Require, TAG).then(|| Self {
-            cseq: headers.cseq().map_or(0, |cseq| cseq.number),
+            cseq: headers.cseq_number(),
             had_offer: invite.sdp().is_some(),
             // The first number lies between 1 and 2^31 (RFC 3262 §3).
             rseq: rand::random_range(0..1_u32 << 30),
@@ -151,7 +150,7 @@ impl LegMachine {
         }
         reliable.rseq += 1;
         reliable.is_open = true;
-        reliable.interval = core.intervals().t1;
+        reliable.interval = core.intervals.t1;
         let (rseq, interval) = (reliable.rseq, reliable.interval);
         response.headers.set(HeaderName::Require, TAG);
         response.headers.set(HeaderName::RSeq, rseq.to_string());
@@ -163,7 +162,7 @@ impl LegMachine {
         self.arm(
             core,
             LegTimer::PrackOverdue,
-            core.intervals().transaction_timeout(),
+            core.intervals.transaction_timeout(),
         );
     }
 
@@ -186,7 +185,10 @@ impl LegMachine {
         let Some(reliable) = &self.reliable else {
             return false;
         };
-        let last = self.answering.as_ref().and_then(UasInvite::provisional);
+        let last = self
+            .answering
+            .as_ref()
+            .and_then(|invite| invite.provisional.as_ref());
         let last = last.filter(|_| !reliable.is_open).cloned();
         if let Some(last) = last {
             self.send_reliable(core, last);
@@ -207,8 +209,8 @@ impl LegMachine {
         }
         let tag = self.dialog.local_tag.clone();
         if let Some(answering) = &self.answering {
-            let refusal = response_to(answering.request(), 504, "", Some(&tag));
-            core.respond(answering.key(), &refusal);
+            let refusal = response_to(&answering.request, 504, "", Some(&tag));
+            core.respond(&answering.key, &refusal);
         }
         let (by, q850) = (LegEndedBy::Lost, Some(102));
         self.finish(core, LegEvent::Ended { by, q850 });

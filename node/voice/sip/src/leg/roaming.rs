@@ -59,7 +59,7 @@ impl LegMachine {
             return Err(LegError::WrongState);
         }
         (self.dialog.flow, self.dialog.remote_target) = (flow, target);
-        core.retain_flow(&flow, limits::CALL_FLOW_KEPT);
+        core.transport.retain_flow(&flow, limits::CALL_FLOW_KEPT);
         self.emit(LegEvent::Moved);
         // At the old address these would time out and end the call.
         for key in &self.in_flight {
@@ -76,7 +76,7 @@ impl LegMachine {
     /// Remembers a request that must be resent if the peer moves before it responds.
     pub(super) fn track_request(&mut self, core: &EndpointCore, key: &TransactionKey) {
         if self.phase == Phase::Up {
-            self.in_flight.retain(|key| core.is_pending(key));
+            self.in_flight.retain(|key| core.table.is_pending(key));
             self.in_flight.push(key.clone());
         }
     }

@@ -102,7 +102,7 @@ impl LegMachine {
         };
         if self.is_busy() || self.updating.is_some() {
             // The exchange under way refreshes the session, or ends soon.
-            return self.arm(core, LegTimer::Refresh, core.intervals().t2);
+            return self.arm(core, LegTimer::Refresh, core.intervals.t2);
         }
         // If this refresh brings no new agreement, there is time for another one.
         self.arm(

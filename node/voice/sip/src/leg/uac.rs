@@ -5,7 +5,7 @@ use super::redirect::Redirects;
 use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::credentials::Credentials;
 use crate::dialog::{Dialog, Role, first_cseq};
-use crate::endpoint::{EndpointCore, OrphanBye, SUPPORTED};
+use crate::endpoint::{ALLOW, EndpointCore, OrphanBye, SUPPORTED};
 use crate::limits;
 use crate::message::{HeaderName, Method, NameAddr, Request, Response, Uri};
 use crate::timer::LegTimer;
@@ -77,7 +77,7 @@ pub(super) struct UacInvite {
 impl UacInvite {
     pub(super) fn new(request: Request, had_offer: bool) -> Self {
         Self {
-            cseq: request.headers.cseq().map_or(0, |cseq| cseq.number),
+            cseq: request.headers.cseq_number(),
             request: Some(request),
             had_offer,
             ..Self::default()
@@ -126,7 +126,7 @@ impl UacInvite {
 impl LegMachine {
     /// The leg of an outgoing INVITE. Nothing is sent before [`LegMachine::start_invite`].
     pub(crate) fn outgoing(core: &EndpointCore, spec: &InviteSpec, sink: LegSink) -> Self {
-        let tokens = core.token_key();
+        let tokens = &core.tokens;
         let mut local = spec.from.clone();
         local.params.clear();
         let path: Vec<String> = spec
@@ -135,29 +135,20 @@ impl LegMachine {
             .take(limits::ROUTES_MAX)
             .cloned()
             .collect();
+        let (call_id, tag) = (tokens.call_id(spec.token), tokens.tag(spec.token));
+        let (parties, target) = ((local, spec.to.clone()), spec.target.clone());
         let dialog = Dialog {
-            token: spec.token,
-            role: Role::Uac,
-            call_id: tokens.call_id(spec.token),
-            local_tag: tokens.tag(spec.token),
-            remote_tag: String::new(),
-            local,
-            remote: spec.to.clone(),
-            remote_target: spec.target.clone(),
             route_set: path.clone(),
             path,
-            local_cseq: 0,
-            remote_cseq: None,
-            invite_cseq: 0,
-            acked: true,
-            flow: spec.flow,
-            session: None,
-            min_se_s: 0,
-            sdp_version: 0,
-            local_sdp: None,
-            remote_sdp: None,
-            peer_updates: false,
-            peer_options: false,
+            ..Dialog::new(
+                spec.token,
+                Role::Uac,
+                call_id,
+                tag,
+                parties,
+                target,
+                spec.flow,
+            )
         };
         let mut machine = Self::new(dialog, Phase::Outgoing, sink);
         machine.credentials = spec.credentials.clone();
@@ -165,7 +156,7 @@ impl LegMachine {
     }
 
     pub(crate) fn start_invite(&mut self, core: &EndpointCore, spec: InviteSpec) {
-        let mut request = self.invite_request(core, spec.sdp);
+        let mut request = self.invite_request(spec.sdp);
         for (name, value) in spec.headers {
             match name {
                 HeaderName::MaxForwards => request.headers.replace_first(name, value),
@@ -199,7 +190,8 @@ impl LegMachine {
             .as_ref()
             .and_then(|request| request.headers.via());
         if let Some(branch) = via.as_ref().and_then(|via| via.branch()) {
-            core.stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
+            core.table
+                .stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
         }
         if cancelled {
             self.finish_failed(core, 487, "Request Terminated");
@@ -208,11 +200,9 @@ impl LegMachine {
         }
     }
 
-    pub(super) fn invite_request(&mut self, core: &EndpointCore, sdp: Option<String>) -> Request {
+    pub(super) fn invite_request(&mut self, sdp: Option<String>) -> Request {
         let mut request = self.dialog.request(Method::Invite);
-        request
-            .headers
-            .push(HeaderName::Allow, core.allowed_methods());
+        request.headers.push(HeaderName::Allow, ALLOW);
         // A PRACK of ours carries no answer, so there must be no offer in a provisional response.
         let supported = if self.phase == Phase::Outgoing && sdp.is_some() {
             SUPPORTED
@@ -378,7 +368,7 @@ impl LegMachine {
             if keeps {
                 self.dialog.remote_sdp.clone_from(&sdp);
                 // If its owner does not end the leg, this timer does.
-                let longest = core.intervals().scale(limits::CROSSED_MAX);
+                let longest = core.intervals.scale(limits::CROSSED_MAX);
                 self.arm(core, LegTimer::Crossed, longest);
                 return self.emit(LegEvent::Crossed { sdp });
             }
@@ -607,7 +597,7 @@ impl LegMachine {
         self.arm(
             core,
             LegTimer::CancelOverdue,
-            core.intervals().transaction_timeout(),
+            core.intervals.transaction_timeout(),
         );
     }
 

@@ -6,7 +6,7 @@ use super::reminder::OkProbe;
 use super::update::retry_later_response;
 use super::{LegEndedBy, LegError, LegEvent, LegSink};
 use crate::dialog::Dialog;
-use crate::endpoint::{EndpointCore, SUPPORTED};
+use crate::endpoint::{ALLOW, EndpointCore, SUPPORTED};
 use crate::limits;
 use crate::message::{HeaderName, Request, Response, response_to};
 use crate::timer::LegTimer;
@@ -22,10 +22,10 @@ const PROVISIONAL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A peer's INVITE or re-INVITE that is not finished.
 pub(super) struct UasInvite {
-    key: TransactionKey,
-    request: Arc<Request>,
+    pub(super) key: TransactionKey,
+    pub(super) request: Arc<Request>,
     cseq: u32,
-    provisional: Option<Response>,
+    pub(super) provisional: Option<Response>,
     /// Our 2xx, repeated until its ACK.
     ok: Option<Bytes>,
     interval: Duration,
@@ -35,24 +35,12 @@ impl UasInvite {
     fn new(key: TransactionKey, request: Arc<Request>) -> Self {
         Self {
             key,
-            cseq: request.headers.cseq().map_or(0, |cseq| cseq.number),
+            cseq: request.headers.cseq_number(),
             request,
             provisional: None,
             ok: None,
             interval: Duration::ZERO,
         }
-    }
-
-    pub(super) fn key(&self) -> &TransactionKey {
-        &self.key
-    }
-
-    pub(super) fn request(&self) -> &Arc<Request> {
-        &self.request
-    }
-
-    pub(super) fn provisional(&self) -> Option<&Response> {
-        self.provisional.as_ref()
     }
 
     pub(super) fn awaits_ack(&self) -> bool {
@@ -73,7 +61,7 @@ impl LegMachine {
         flow: Flow,
         sink: LegSink,
     ) -> Self {
-        let dialog = Dialog::from_invite(&request, token, core.token_key().tag(token), flow);
+        let dialog = Dialog::from_invite(&request, token, core.tokens.tag(token), flow);
         Self::of_dialog(core, dialog, key, request, sink)
     }
 
@@ -85,7 +73,7 @@ impl LegMachine {
         flow: Flow,
         sink: LegSink,
     ) -> Self {
-        let dialog = Dialog::from_invite(&request, token, core.token_key().tag(token), flow);
+        let dialog = Dialog::from_invite(&request, token, core.tokens.tag(token), flow);
         let mut machine =
             Self::of_dialog(core, adopt_dialog(dialog, epoch, core), key, request, sink);
         if let Some(reliable) = &mut machine.reliable {
@@ -141,9 +129,7 @@ impl LegMachine {
         let mut response = response_to(&answering.request, status, "", Some(&tag));
         copy_routes(&answering.request, &mut response);
         response.headers.push(HeaderName::Contact, contact);
-        response
-            .headers
-            .push(HeaderName::Allow, core.allowed_methods());
+        response.headers.push(HeaderName::Allow, ALLOW);
         if let Some(sdp) = &sdp {
             response = response.with_body("application/sdp", sdp.clone());
             super::early_media::authorise(&answering.request, &mut response);
@@ -193,7 +179,7 @@ impl LegMachine {
         if self.defer_ok(&sdp) {
             if self.ack_hurried {
                 // A PRACK proves as much as an ACK.
-                let patience = core.intervals().scale(limits::ACK_HURRIED);
+                let patience = core.intervals.scale(limits::ACK_HURRIED);
                 self.arm(core, LegTimer::PrackOverdue, patience);
             }
             return Ok(());
@@ -230,7 +216,7 @@ impl LegMachine {
         self.open_invite()?;
         self.phase = Phase::Up;
         if let Some(answering) = self.answering.take() {
-            core.abandon(&answering.key);
+            core.table.abandon(&answering.key);
             let mut unsent = response_to(&answering.request, 200, "", None);
             self.negotiate_session_timer(core, &answering.request, &mut unsent);
         }
@@ -248,7 +234,7 @@ impl LegMachine {
         copy_routes(&answering.request, &mut response);
         let headers = &mut response.headers;
         headers.push(HeaderName::Contact, self.contact(core));
-        headers.push(HeaderName::Allow, core.allowed_methods());
+        headers.push(HeaderName::Allow, ALLOW);
         headers.push(HeaderName::Supported, SUPPORTED);
         for (name, value) in &self.identity {
             headers.push(name.clone(), value.as_str());
@@ -261,11 +247,11 @@ impl LegMachine {
         }
         core.respond(&answering.key, &response);
         answering.ok = Some(response.to_bytes());
-        answering.interval = core.intervals().t1;
+        answering.interval = core.intervals.t1;
         self.arm(core, LegTimer::RetransmitOk, answering.interval);
         let patience = match self.ack_hurried {
-            true => core.intervals().scale(limits::ACK_HURRIED),
-            false => core.intervals().transaction_timeout(),
+            true => core.intervals.scale(limits::ACK_HURRIED),
+            false => core.intervals.transaction_timeout(),
         };
         self.arm(core, LegTimer::AckOverdue, patience);
         self.answering = Some(answering);
@@ -280,7 +266,7 @@ impl LegMachine {
             return;
         };
         core.transmit(&flow, ok);
-        answering.interval = core.intervals().backoff(answering.interval);
+        answering.interval = core.intervals.backoff(answering.interval);
         let interval = answering.interval;
         self.arm(core, LegTimer::RetransmitOk, interval);
     }
@@ -300,7 +286,7 @@ impl LegMachine {
 
     /// Handles an ACK for a 2xx of ours.
     pub(crate) fn on_ack(&mut self, core: &EndpointCore, request: &Request) {
-        let cseq = request.headers.cseq().map_or(0, |cseq| cseq.number);
+        let cseq = request.headers.cseq_number();
         let matches = self
             .answering
             .as_ref()

@@ -5,7 +5,7 @@ use super::LegEvent;
 use super::machine::{LegMachine, Phase};
 use super::reliable::ReliableProvisionals;
 use super::uas::{UasInvite, final_response};
-use crate::endpoint::{EndpointCore, SUPPORTED};
+use crate::endpoint::{ALLOW, EndpointCore, SUPPORTED};
 use crate::message::{HeaderName, Method, Request, Response, response_to};
 use crate::timer::LegTimer;
 use crate::transaction::TransactionKey;
@@ -101,7 +101,7 @@ impl LegMachine {
         if request.method == Method::Update {
             let headers = &mut ok.headers;
             headers.push(HeaderName::Contact, self.contact(core));
-            headers.push(HeaderName::Allow, core.allowed_methods());
+            headers.push(HeaderName::Allow, ALLOW);
             headers.push(HeaderName::Supported, SUPPORTED);
             if self.phase == Phase::Up {
                 self.negotiate_session_timer(core, request, &mut ok);
@@ -179,7 +179,7 @@ impl LegMachine {
         } else if for_identity {
             // No call ends because of a name.
         } else if self.learn_min_se(response) {
-            self.arm(core, LegTimer::Refresh, core.intervals().t1);
+            self.arm(core, LegTimer::Refresh, core.intervals.t1);
         } else {
             self.on_refresh_rejected(core, response);
             self.end_if_dialog_gone(core, response.status);

@@ -479,7 +479,7 @@ pub(crate) fn param_of<'a>(params: &'a str, name: &str) -> Option<Option<&'a str
         .map(|(_, value)| value)
 }
 
-fn push_param(out: &mut String, name: &str, value: Option<&str>) {
+pub(super) fn push_param(out: &mut String, name: &str, value: Option<&str>) {
     out.push(';');
     out.push_str(name);
     if let Some(value) = value {

@@ -239,6 +239,11 @@ impl Headers {
         self.get(&HeaderName::CSeq).and_then(CSeq::parse)
     }
 
+    /// 0 without a valid CSeq.
+    pub(crate) fn cseq_number(&self) -> u32 {
+        self.cseq().map_or(0, |cseq| cseq.number)
+    }
+
     /// The URI of the first Contact.
     #[must_use]
     pub fn contact_uri(&self) -> Option<Uri> {

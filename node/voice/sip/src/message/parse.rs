@@ -4,7 +4,7 @@
 //! the check gets one [`repair`]. A request that still fails is answered if it contains a return
 //! address; `RejectedMessage::response` is that answer.
 
-use super::address::{CSeq, NameAddr, Via, param_of, split_list};
+use super::address::{NameAddr, Via, param_of, split_list};
 use super::build::response_to;
 use super::text::{TOKEN, split_before, split_once, trim};
 use super::{HeaderName, Headers, Message, Method, Request, Response, Uri, repair};
@@ -316,9 +316,7 @@ fn refuse(request: &Request, status: u16, error: ParseError) -> RejectedMessage 
             HeaderName::To,
         ]
         .iter()
-        .filter(|name| headers.get(name).is_some())
-        .count()
-            > 0;
+        .any(|name| headers.get(name).is_some());
     let response = answerable.then(|| {
         let text = if status == 400 {
             format!("Bad Request - {error}")
@@ -421,11 +419,7 @@ fn check_common(headers: &Headers) -> Result<(), ParseError> {
     for name in [HeaderName::From, HeaderName::To] {
         check_address(headers.get(&name).unwrap_or(""), &name)?;
     }
-    if headers
-        .get(&HeaderName::CSeq)
-        .and_then(CSeq::parse)
-        .is_none()
-    {
+    if headers.cseq().is_none() {
         return Err(ParseError::new("malformed value", Some(&HeaderName::CSeq)));
     }
     let call_id = headers.call_id();

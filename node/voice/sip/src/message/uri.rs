@@ -175,12 +175,7 @@ impl Uri {
 
     #[must_use]
     pub fn with_param(mut self, name: &str, value: Option<&str>) -> Self {
-        self.params.push(';');
-        self.params.push_str(name);
-        if let Some(value) = value {
-            self.params.push('=');
-            self.params.push_str(value);
-        }
+        super::address::push_param(&mut self.params, name, value);
         self
     }
 

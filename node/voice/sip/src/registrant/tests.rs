@@ -169,7 +169,7 @@ fn another_address_of_the_registrar_is_asked_at_once() {
     bench.registrant.fail_over();
     assert_eq!(bench.pause(), seconds(0));
     let second = bench.request();
-    let number = |request: &Request| request.headers.cseq().map_or(0, |cseq| cseq.number);
+    let number = |request: &Request| request.headers.cseq_number();
     assert!(
         number(&second) > number(&first),
         "it may have arrived all the same"

@@ -22,37 +22,27 @@ pub use text::{SdpError, parse};
 use std::fmt;
 use std::net::IpAddr;
 
-/// The direction of audio, seen from the side that wrote the SDP (RFC 8866 §6.7).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-pub enum Direction {
-    SendRecv,
-    /// The writer only sends.
-    SendOnly,
-    /// The writer only receives.
-    RecvOnly,
-    Inactive,
+use strowger_types::named_enum;
+
+named_enum! {
+    /// The direction of audio, seen from the side that wrote the SDP (RFC 8866 §6.7).
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+    pub enum Direction {
+        SendRecv = "sendrecv",
+        /// The writer only sends.
+        SendOnly = "sendonly",
+        /// The writer only receives.
+        RecvOnly = "recvonly",
+        Inactive = "inactive",
+    }
 }
 
 impl Direction {
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::SendRecv => "sendrecv",
-            Self::SendOnly => "sendonly",
-            Self::RecvOnly => "recvonly",
-            Self::Inactive => "inactive",
-        }
-    }
-
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
-        [
-            Self::SendRecv,
-            Self::SendOnly,
-            Self::RecvOnly,
-            Self::Inactive,
-        ]
-        .into_iter()
-        .find(|direction| direction.as_str().eq_ignore_ascii_case(name))
+    /// The direction with this name, in any case.
+    fn parse(name: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|direction| direction.as_str().eq_ignore_ascii_case(name))
     }
 
     #[must_use]

@@ -192,10 +192,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
     let events = events_of(theirs, codec).filter(|_| local.events);
     let telephone_event = events.map(|event| event.number);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
-    let direction = Direction::from_flags(
-        local.direction.sends() && theirs.direction.receives(),
-        local.direction.receives() && theirs.direction.sends(),
-    );
+    let direction = agreed_direction(local, theirs);
     let mut payloads = vec![payload(payload_type, codec)];
     payloads.extend(telephone_event.map(|number| event(number, event_rate)));
     let mut ours = browser::with_webrtc(local, audio(local, payloads, direction), Some(theirs));
@@ -260,10 +257,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
         own_telephone_event: own_events.map(|event| event.number),
         event_rate,
         remote: remote_of(theirs),
-        direction: Direction::from_flags(
-            local.direction.sends() && theirs.direction.receives(),
-            local.direction.receives() && theirs.direction.sends(),
-        ),
+        direction: agreed_direction(local, theirs),
         ptime_ms: theirs.ptime_ms,
         fax: None,
         srtp,
@@ -340,6 +334,14 @@ fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
         taken.push(payload.number);
     }
     payloads
+}
+
+fn agreed_direction(local: &LocalMedia, theirs: &Media) -> Direction {
+    let (ours, theirs) = (local.direction, theirs.direction);
+    Direction::from_flags(
+        ours.sends() && theirs.receives(),
+        ours.receives() && theirs.sends(),
+    )
 }
 
 fn remote_of(media: &Media) -> Option<SocketAddr> {

@@ -2,6 +2,7 @@
 
 use super::{CryptoAttribute, Direction, Media, Origin, Payload, Sdp, T38Params, WebRtcAttributes};
 use crate::limits;
+use crate::message::text::split_once;
 use std::net::IpAddr;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -13,6 +14,7 @@ pub struct SdpError {
 }
 
 /// Session-level values that media sections inherit, and the section being read.
+#[derive(Default)]
 struct Reader<'t> {
     origin: Option<Origin>,
     address: Option<(Option<IpAddr>, bool)>,
@@ -38,15 +40,7 @@ struct Section<'t> {
 /// # Errors
 /// [`SdpError`] with the line and the fault.
 pub fn parse(text: &str) -> Result<Sdp, SdpError> {
-    let mut reader = Reader {
-        origin: None,
-        address: None,
-        direction: None,
-        ptime_ms: None,
-        web: WebRtcAttributes::default(),
-        sections: Vec::new(),
-        fault: None,
-    };
+    let mut reader = Reader::default();
     if text.len() > limits::SDP_BYTES_MAX {
         let reason = "too long";
         return Err(SdpError { line: 1, reason });
@@ -58,7 +52,7 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
         if last > limits::SDP_LINES_MAX {
             return Err(fault("too many lines"));
         }
-        if let Some((kind, value)) = cut(line, b'=') {
+        if let Some((kind, value)) = split_once(line, b'=') {
             reader.line(kind.trim_ascii_start(), value).map_err(fault)?;
         }
     }
@@ -76,7 +70,7 @@ pub(super) fn parse_origin(text: &str) -> Option<Origin> {
 fn lines(mut rest: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let text = Some(rest).filter(|rest| !rest.is_empty())?;
-        let (mut line, next) = cut(text, b'\n').unwrap_or((text, ""));
+        let (mut line, next) = split_once(text, b'\n').unwrap_or((text, ""));
         rest = next;
         while let Some(shorter) = line.strip_suffix('\r') {
             line = shorter;
@@ -85,15 +79,8 @@ fn lines(mut rest: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The parts before and behind the first such ASCII character. In texts as short as these, that is several
-/// times quicker than `split_once`.
-fn cut(text: &str, separator: u8) -> Option<(&str, &str)> {
-    let at = text.bytes().position(|byte| byte == separator)?;
-    text.get(..at).zip(text.get(at + 1..))
-}
-
 fn before_slash(text: &str) -> &str {
-    cut(text, b'/').map_or(text, |(first, _)| first)
+    split_once(text, b'/').map_or(text, |(first, _)| first)
 }
 
 impl<'t> Reader<'t> {
@@ -120,8 +107,8 @@ impl<'t> Reader<'t> {
     }
 
     fn attribute(&mut self, value: &'t str) {
-        let (name, rest) = cut(value, b':').unwrap_or((value, ""));
-        let direction = Direction::from_name(name.trim());
+        let (name, rest) = split_once(value, b':').unwrap_or((value, ""));
+        let direction = Direction::parse(name.trim());
         let Some(section) = self.sections.last_mut() else {
             if direction.is_some() {
                 self.direction = direction;
@@ -141,7 +128,7 @@ impl<'t> Reader<'t> {
             "rtpmap" => section.maps.extend(rtpmap(rest)),
             "crypto" => section.media.crypto.extend(CryptoAttribute::parse(rest)),
             "fmtp" => {
-                let (number, params) = cut(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
+                let (number, params) = split_once(rest.trim(), b' ').unwrap_or((rest.trim(), ""));
                 section
                     .fmtps
                     .extend(number.parse().ok().map(|number| (number, params.trim())));
@@ -326,7 +313,7 @@ fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> 
 
 fn rtpmap(value: &str) -> Option<(u8, &str, u32)> {
     let (number, encoding) = value.trim().split_once([' ', '\t'])?;
-    let (name, rest) = cut(encoding, b'/').unwrap_or((encoding, "8000"));
+    let (name, rest) = split_once(encoding, b'/').unwrap_or((encoding, "8000"));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;
     Some((
         number.parse().ok()?,

@@ -134,7 +134,7 @@ impl ClientTx {
         key: &TransactionKey,
         response: &Response,
     ) -> Effect {
-        let waiting = matches!(self.state, State::Calling | State::Proceeding);
+        let waiting = self.is_pending();
         if response.is_provisional() {
             if !waiting {
                 return Effect::Nothing;

@@ -116,7 +116,7 @@ impl TransactionKey {
                 request.uri,
                 headers.from_tag().unwrap_or(""),
                 headers.call_id(),
-                headers.cseq().map_or(0, |cseq| cseq.number),
+                headers.cseq_number(),
             );
         }
         if let Some(via) = &via {
@@ -167,7 +167,7 @@ fn derived(request: &Request, method: Method) -> Request {
             out.headers.push(name.clone(), value);
         }
     }
-    let number = request.headers.cseq().map_or(0, |cseq| cseq.number);
+    let number = request.headers.cseq_number();
     out.headers
         .push(HeaderName::CSeq, format!("{number} {method}"));
     out

@@ -74,7 +74,7 @@ pub(crate) struct ServerTx {
 }
 
 impl ServerTx {
-    pub(super) fn new(request: &Arc<Request>, flow: Flow, identity: Option<u64>) -> Self {
+    pub(super) fn new(request: &Arc<Request>, flow: Flow) -> Self {
         let invite = request.method == crate::message::Method::Invite;
         Self {
             invite,
@@ -89,7 +89,7 @@ impl ServerTx {
             request: invite.then(|| Arc::clone(request)),
             leg: None,
             cancelled: false,
-            identity,
+            identity: None,
             refusal_known: Arc::default(),
         }
     }

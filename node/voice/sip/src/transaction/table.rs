@@ -96,23 +96,17 @@ impl TransactionTable {
     }
 
     fn shard(&self, key: &TransactionKey) -> &Mutex<Shard> {
-        self.shards
-            .get(shard_of(key.hash))
-            .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
+        &self.shards[shard_of(key.hash)]
     }
 
     fn merged(&self, identity: u64) -> &Mutex<ByHash<u64, TransactionKey>> {
-        self.merged
-            .get(shard_of(identity))
-            .unwrap_or_else(|| unreachable!("a remainder by SHARDS indexes SHARDS shards"))
+        &self.merged[shard_of(identity)]
     }
 
     fn count_of(&self, source: IpAddr) -> &AtomicUsize {
         let hash = self.hasher.hash_one(source_key(source));
         let at = usize::try_from(hash % limits::SOURCE_COUNTERS as u64).unwrap_or(0);
-        self.by_source
-            .get(at)
-            .unwrap_or_else(|| unreachable!("a remainder indexes as many counters"))
+        &self.by_source[at]
     }
 
     fn take_place(&self) -> bool {
@@ -173,7 +167,7 @@ impl TransactionTable {
         of_source.fetch_add(1, Ordering::Relaxed);
         shard
             .servers
-            .insert(key.clone(), Box::new(ServerTx::new(request, flow, None)));
+            .insert(key.clone(), Box::new(ServerTx::new(request, flow)));
         Arrival::New
     }
 
@@ -181,7 +175,7 @@ impl TransactionTable {
     /// it and it came twice (RFC 3261 §8.2.2.2). The first one is remembered.
     pub(crate) fn is_merged(&self, key: &TransactionKey, request: &Request) -> bool {
         let headers = &request.headers;
-        let cseq = headers.cseq().map_or(0, |cseq| cseq.number);
+        let cseq = headers.cseq_number();
         let method = request.method.as_str();
         let parts = (headers.call_id(), headers.from_tag(), cseq, method);
         let identity = self.hasher.hash_one(parts);

@@ -44,9 +44,7 @@ impl Protocol {
         match is_secure {
             true if is("ws") || is("wss") => Some(Self::Wss),
             true => Some(Self::Tls),
-            false => [Self::Udp, Self::Tcp, Self::Tls, Self::Ws, Self::Wss]
-                .into_iter()
-                .find(|one| is(one.as_str())),
+            false => Self::ALL.into_iter().find(|one| is(one.as_str())),
         }
     }
 
@@ -72,13 +70,9 @@ impl Protocol {
 /// The ports at which an address is served; 0 takes any. `None`: not served.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Ports {
-    /// UDP.
     pub udp: u16,
-    /// TCP.
     pub tcp: Option<u16>,
-    /// TLS.
     pub tls: Option<u16>,
-    /// WebSocket.
     pub ws: Option<u16>,
     /// WebSocket over TLS.
     pub wss: Option<u16>,
