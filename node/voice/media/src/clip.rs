@@ -96,13 +96,7 @@ impl Clip {
     pub(crate) fn write_frame(&self, encoder: &mut Encoder, at: usize, out: &mut [u8]) -> usize {
         let law = Law::from_codec(encoder.codec());
         match law.and_then(|law| self.cell(law).get()) {
-            Some(encoded) => {
-                let rest = encoded.get(at..).unwrap_or_default();
-                out.iter_mut()
-                    .zip(rest)
-                    .map(|(to, from)| *to = *from)
-                    .count()
-            }
+            Some(encoded) => crate::coder::copy_payload(encoded.get(at..).unwrap_or_default(), out),
             None => {
                 let rest = self.pcm.get(at..).unwrap_or_default();
                 let pairs = out.iter_mut().zip(rest);

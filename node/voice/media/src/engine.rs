@@ -393,12 +393,7 @@ impl Engine {
     /// # Errors
     /// `UnknownLeg` if the leg that is to receive the mix is not open, `Stopped`.
     pub fn mix(&self, leg: LegKey, sources: &[LegKey]) -> Result<(), MediaError> {
-        let mut directory = self.inner.directory.lock();
-        let worker = directory.entry(leg)?.worker;
-        let others = sources.iter().copied().filter(|source| *source != leg);
-        let rings = self.inner.rings(&mut directory, others)?;
-        self.inner
-            .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
+        self.set_mix(leg, sources.iter().copied().filter(|source| *source != leg))
     }
 
     /// Sends a leg its own audio, as a mix with one source.
@@ -406,9 +401,17 @@ impl Engine {
     /// # Errors
     /// `UnknownLeg`, `Stopped`.
     pub fn echo(&self, leg: LegKey) -> Result<(), MediaError> {
+        self.set_mix(leg, std::iter::once(leg))
+    }
+
+    fn set_mix(
+        &self,
+        leg: LegKey,
+        sources: impl Iterator<Item = LegKey>,
+    ) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
-        let rings = self.inner.rings(&mut directory, std::iter::once(leg))?;
+        let rings = self.inner.rings(&mut directory, sources)?;
         self.inner
             .send_surely(worker, Command::Mix(leg, Mix::new(rings)))
     }

@@ -14,6 +14,7 @@ use std::ptr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use nix::sys::socket::{setsockopt, sockopt::ReceiveTimestampns};
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, SockRef, Socket, Type};
 
 use crate::error::OpenError;
@@ -81,7 +82,7 @@ fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure
             IpAddr::V4(_) => socket.set_tos_v4(TOS_VOICE),
             IpAddr::V6(_) => socket.set_tclass_v6(TOS_VOICE),
         };
-        stamp_arrivals(&socket)?;
+        setsockopt(&socket, ReceiveTimestampns, &true)?;
         match (is, local) {
             (BindMode::Present, _) => {}
             (BindMode::Expected, IpAddr::V4(_)) => socket.set_freebind_v4(true)?,
@@ -91,26 +92,6 @@ fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure
         Ok(socket.into())
     };
     open().map_err(|source| BindFailure { address, source })
-}
-
-/// Asks the kernel to report each datagram's time of arrival.
-fn stamp_arrivals(socket: &Socket) -> io::Result<()> {
-    let on: libc::c_int = 1;
-    // SAFETY: reads one integer that lives during the call, of the length said.
-    let set = unsafe {
-        libc::setsockopt(
-            socket.as_raw_fd(),
-            libc::SOL_SOCKET,
-            libc::SO_TIMESTAMPNS,
-            ptr::from_ref(&on).cast(),
-            mem::size_of::<libc::c_int>() as libc::socklen_t,
-        )
-    };
-    if set == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
 }
 
 /// Control data that the kernel writes beside a datagram: the time of its arrival.
