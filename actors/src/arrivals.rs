@@ -12,19 +12,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 
 use crate::limits;
 
 /// The arrivals of one kind at this node. Cheap to clone.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ArrivalLimiter {
     window: Arc<Mutex<Window>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 struct Window {
     under_way: usize,
     /// As many may be under way.
+    #[default(limits::ARRIVALS_AT_FIRST)]
     most: f64,
     /// When that fell last. Commits that had begun before say nothing new.
     fell_at: Option<Instant>,
@@ -49,20 +51,6 @@ pub struct ArrivalPermit {
     begun_at: Instant,
     /// As many were under way then, this one included.
     place: usize,
-}
-
-impl Default for ArrivalLimiter {
-    fn default() -> Self {
-        let window = Window {
-            under_way: 0,
-            most: limits::ARRIVALS_AT_FIRST,
-            fell_at: None,
-            in_vain_since: None,
-        };
-        Self {
-            window: Arc::new(Mutex::new(window)),
-        }
-    }
 }
 
 impl ArrivalLimiter {

@@ -30,7 +30,7 @@ use strowger_model::ids::{CallId, LegId, NodeId};
 use strowger_model::ivr::flow::MenuAnswer;
 use strowger_model::ivr::speech::{Announcement, DtmfDigit};
 use strowger_model::ports::RequestId;
-use strowger_state::SharedState;
+use strowger_state::{SharedState, State};
 use strowger_supervisor::task;
 use tokio::time::Instant;
 use tracing::warn;
@@ -320,13 +320,9 @@ impl CallState {
         if self.outbox.pending_digits() >= limits::KEYS_WAITING_MAX {
             return;
         }
-        let means = {
-            let state = self.context.state.read();
-            let row = state.calls.get(&self.call);
-            row.is_some_and(|row| {
-                row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, key)
-            })
-        };
+        let means = self.row_matches(|state, row| {
+            row.caller().is_some_and(|caller| caller.id == leg) && state.accepts_dtmf(row, key)
+        });
         if means || self.leg_matches(leg, |row| row.is_confirmation_digit(key)) {
             self.outbox.push(Observation::KeyPressed { leg, key });
         }
@@ -340,12 +336,7 @@ impl CallState {
             return;
         }
         self.observed.legs.entry(leg).or_default().announced = true;
-        let is_introducing = {
-            let state = self.context.state.read();
-            let row = state.calls.get(&self.call);
-            row.is_some_and(|row| row.whisper_leg() == Some(leg))
-        };
-        if is_introducing {
+        if self.row_matches(|_, row| row.whisper_leg() == Some(leg)) {
             self.outbox.push(Observation::Introduced { leg });
         }
     }
@@ -398,12 +389,16 @@ impl CallState {
     }
 
     fn leg_matches(&self, leg: LegId, test: impl FnOnce(&LegRow) -> bool) -> bool {
+        self.row_matches(|_, row| row.leg(leg).is_some_and(test))
+    }
+
+    /// Tests the current row under the state lock; `self.row` may be older.
+    fn row_matches(&self, test: impl FnOnce(&State, &CallRow) -> bool) -> bool {
         let state = self.context.state.read();
         state
             .calls
             .get(&self.call)
-            .and_then(|call| call.leg(leg))
-            .is_some_and(test)
+            .is_some_and(|row| test(&state, row))
     }
 
     /// Proposes the queued observations, unless a proposal is under way.

@@ -36,6 +36,12 @@ struct Waiting {
 }
 
 impl Waiting {
+    fn reader(self: &Arc<Self>) -> WakeReader {
+        WakeReader {
+            waiting: Arc::clone(self),
+        }
+    }
+
     fn add(&self, wake: Wake) {
         let mut waiting = self.wakes.lock();
         let is_full = waiting.len() >= WAITING_MAX;
@@ -49,49 +55,35 @@ pub struct WakeReader {
 
 impl WakeHub {
     pub fn calls(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.calls),
-        }
+        self.calls.reader()
     }
 
     pub fn watched_extensions(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.watched),
-        }
+        self.watched.reader()
     }
 
     /// Wake-ups about recordings, for the part that sees to their copies.
     pub fn replicas(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.copies),
-        }
+        self.copies.reader()
     }
 
     /// Wake-ups about recordings, for the part that deletes their sound.
     pub fn deletions(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.deletions),
-        }
+        self.deletions.reader()
     }
 
     pub fn attachments(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.attachments),
-        }
+        self.attachments.reader()
     }
 
     /// Wake-ups about calls whose customers a company keeps in its own system.
     pub fn screen_pops(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.cards),
-        }
+        self.cards.reader()
     }
 
     /// Wake-ups about conversations, inboxes and outboxes.
     pub fn conversations(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.conversations),
-        }
+        self.conversations.reader()
     }
 
     /// Changes when nodes or service addresses may have.
@@ -116,16 +108,12 @@ impl WakeHub {
 
     /// Wake-ups about agents, queues and trunks; `All` when their placement may have changed.
     pub(crate) fn entities(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.entities),
-        }
+        self.entities.reader()
     }
 
     /// Wake-ups about probed extensions, likewise.
     pub(crate) fn phones(&self) -> WakeReader {
-        WakeReader {
-            waiting: Arc::clone(&self.phones),
-        }
+        self.phones.reader()
     }
 
     /// Sends a wake-up that does not come from `apply`.

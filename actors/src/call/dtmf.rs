@@ -62,33 +62,20 @@ impl DigitBuffer {
         }
         (self.leg, self.at) = (leg, Some(now));
         self.count = self.count.wrapping_add(1);
+        if key == COMPLETE && is_typed(meaning) {
+            return Some(std::mem::take(&mut self.keys));
+        }
+        if self.keys.len() < limits::DIALLED_MAX {
+            self.keys.push(key);
+        }
         let is_complete = match meaning {
-            InCallDtmfMode::Number
-            | InCallDtmfMode::Pin(_)
-            | InCallDtmfMode::RoomPins { .. }
-            | InCallDtmfMode::AgentPin(_)
-                if key == COMPLETE =>
-            {
-                true
-            }
-            InCallDtmfMode::Number
-            | InCallDtmfMode::Codes(_)
-            | InCallDtmfMode::Pin(_)
-            | InCallDtmfMode::RoomPins { .. }
-            | InCallDtmfMode::AgentPin(_) => {
-                if self.keys.len() < limits::DIALLED_MAX {
-                    self.keys.push(key);
-                }
-                match meaning {
-                    InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
-                    InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
-                    InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
-                    InCallDtmfMode::RoomPins {
-                        participant,
-                        moderator,
-                    } => [participant, moderator].contains(&&self.keys),
-                }
-            }
+            InCallDtmfMode::Number | InCallDtmfMode::AgentPin(_) => false,
+            InCallDtmfMode::Codes(codes) => codes.contains(&self.keys),
+            InCallDtmfMode::Pin(pin) => self.keys.len() >= pin.len(),
+            InCallDtmfMode::RoomPins {
+                participant,
+                moderator,
+            } => [participant, moderator].contains(&&self.keys),
         };
         is_complete.then(|| std::mem::take(&mut self.keys))
     }

@@ -39,15 +39,7 @@ impl CallState {
 
     /// Proposes the start of playback, if the row waits for that of its abandon message.
     pub(super) fn report_abandon_message(&mut self, leg: LegId) {
-        if self
-            .context
-            .state
-            .read()
-            .calls
-            .get(&self.call)
-            .and_then(CallRow::abandon_wait_start)
-            .is_some()
-        {
+        if self.row_matches(|_, row| row.abandon_wait_start().is_some()) {
             let waited = self
                 .callee_ready_at
                 .map(|at| at.elapsed())

@@ -308,11 +308,7 @@ impl CallState {
     /// Commits the digits so far, so that the caller need not begin again if this node dies. Secret ones stay
     /// in memory.
     fn keep_digits(&mut self) {
-        let is_guided = {
-            let state = self.context.state.read();
-            let row = state.calls.get(&self.call);
-            row.is_some_and(|row| row.ivr().is_some())
-        };
+        let is_guided = self.row_matches(|_, row| row.ivr().is_some());
         let commits = is_guided && self.prompted.commits;
         let asked = self.prompted.asked.filter(|_| commits);
         let digits = match self.expects() {
