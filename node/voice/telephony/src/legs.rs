@@ -45,24 +45,27 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_actors::ports::{
     DtmfRecipient, LegAnswer, LegEvent, Legs, LookupFuture, ReconnectFuture,
 };
 use strowger_media::{Engine, PlayToken, Ringback};
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{CallRow, Cause};
-use strowger_model::ids::{BlobId, CallId, LegId, TenantId};
+use strowger_model::ids::{BlobId, CallId, LegId, TenantId, TenantKey, TrunkName};
 use strowger_model::ivr::flow::lookup::LookupRequest;
 use strowger_model::ivr::flow::secure_dtmf::SecretCheckRequest;
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::recording::RecordedLegs;
+use strowger_model::site::Site;
 use strowger_model::voicemail::mailbox::CallerRecording;
 use strowger_platform::rate_limit::Bucket;
 use strowger_platform::secrets::Vault;
 use strowger_sip::endpoint::retry_after;
 use strowger_sip::leg::Leg;
 use strowger_sip::message::{HeaderName, ReasonValue};
+use strowger_state::State;
 use strowger_state::call::connected_party::PresentedParty;
 use tokio::sync::oneshot;
 use tracing::{debug, info};
@@ -111,15 +114,19 @@ pub struct LegTable {
     added: tokio::sync::Notify,
 }
 
+#[derive(SmartDefault)]
 pub(super) struct LegEntry {
     call: CallId,
     /// The service address that faces the far end.
+    #[default(IpAddr::from([0; 4]))]
     address: IpAddr,
     incoming: bool,
     /// When it was made here.
+    #[default(Instant::now())]
     began: Instant,
     pub(super) sip: Option<Leg>,
     sip_call_id: String,
+    #[default(FarEnd::UNKNOWN)]
     pub(super) far: FarEnd,
     /// The caller's INVITE, until the session changes.
     kept: Option<StoredInvite>,
@@ -205,7 +212,8 @@ impl LegTable {
         far: FarEnd,
         (offer, kept): (Offer, Option<StoredInvite>),
     ) {
-        let mut entry = LegEntry::new(call, address, true, offer);
+        let mut entry = LegEntry::new(call, address, true);
+        entry.offer = offer;
         entry.far = far;
         entry.kept = kept;
         self.insert(leg, entry);
@@ -216,9 +224,14 @@ impl LegTable {
         self.added.notify_waiters();
     }
 
+    /// Adds an outgoing leg without a dialog or session, so that its events reach the call.
+    fn insert_placeholder(&self, call: &CallRow, leg: LegId) {
+        self.insert(leg, LegEntry::new(call.id, call.address, false));
+    }
+
     /// Adds a leg that failed before it had an entry, so that its end can be reported.
     fn ensure(&self, call: &CallRow, leg: LegId, incoming: bool) {
-        let new = || LegEntry::new(call.id, call.address, incoming, Offer::default()).into();
+        let new = || LegEntry::new(call.id, call.address, incoming).into();
         self.legs.lock().entry(leg).or_insert_with(new);
         self.added.notify_waiters();
     }
@@ -292,56 +305,18 @@ impl LegTable {
 }
 
 impl LegEntry {
-    fn new(call: CallId, address: IpAddr, incoming: bool, offer: Offer) -> Self {
+    fn new(call: CallId, address: IpAddr, incoming: bool) -> Self {
         Self {
             call,
             address,
             incoming,
-            began: Instant::now(),
-            sip: None,
-            sip_call_id: String::new(),
-            far: FarEnd::UNKNOWN,
-            kept: None,
-            offer,
-            session: None,
-            may_upgrade: false,
-            answer: None,
-            early: early_media::EarlyMedia::default(),
-            answered: false,
-            answered_at: None,
-            replies: false,
-            playing: None,
-            bot: None,
-            goes_on: None,
-            mixed: false,
-            sound: LegAudioMonitor::default(),
-            is_heard_of: false,
-            secured: srtp::LegSrtpState::default(),
-            missing: false,
-            ended: false,
-            refused: None,
-            backlog: Vec::new(),
-            moved_at: None,
-            has_stale_offer: false,
-            rtp_quadrant: 0,
-            late_notice: LateNotice::default(),
-            connected: None,
-            place: None,
-            unconfirmed: None,
-            ports: None,
-            other_than: None,
-            insists: None,
-            keys_sent: dtmf::DtmfState::default(),
-            common: fax::FaxNegotiation::default(),
-            changes: Bucket::default(),
-            resumed_at: None,
-            ahead: None,
-            doubted: false,
-            questioned: None,
-            denies: false,
-            roaming: roaming::Roaming::default(),
-            recovery: None,
+            ..Self::default()
         }
+    }
+
+    /// True for an established leg whose far end knows where to send its audio.
+    fn is_settled(&self) -> bool {
+        self.answered && !self.ended && self.moved_at.is_none()
     }
 
     /// Everything another node needs to resume the leg.
@@ -412,6 +387,27 @@ impl LegEntry {
             checkpoint: self.checkpoint(vault),
             is_secure: dialog.is_some_and(|dialog| dialog.flow.protocol.is_secure()),
         }
+    }
+}
+
+impl Shared {
+    /// Reads the row of a leg's call. `read` runs under the state lock; the leg table is unlocked by then.
+    pub(crate) fn with_call<T>(
+        &self,
+        leg: LegId,
+        read: impl FnOnce(&State, &CallRow) -> Option<T>,
+    ) -> Option<T> {
+        let call = self.legs.call_of(leg)?;
+        let state = self.state.read();
+        read(&state, state.calls.get(&call)?)
+    }
+
+    pub(crate) fn site_of(&self, leg: LegId) -> Option<Arc<Site>> {
+        self.with_call(leg, |state, call| state.site(&call.tenant).cloned())
+    }
+
+    pub(crate) fn trunk_of(&self, leg: LegId) -> Option<TenantKey<TrunkName>> {
+        self.with_call(leg, |_, call| State::trunk_of(call, call.leg(leg)?))
     }
 }
 
@@ -592,6 +588,7 @@ pub(super) fn log_leg_error(leg: LegId, result: Result<(), strowger_sip::leg::Le
     }
 }
 
+#[derive(Clone)]
 pub struct NodeLegs {
     shared: Arc<Shared>,
 }

@@ -219,7 +219,7 @@ async fn register(
     let Some(arrival) = shared.registering.try_acquire(claim, Instant::now()) else {
         return busy_response(incoming);
     };
-    let before = displaced::extension_bindings(&store.state.read(), &own);
+    let before = bindings::of_extension(&store.state.read(), &own).to_vec();
     let reply = store.commands.propose(&command, DEADLINE).await;
     arrival.committed(Instant::now());
     match reply {
@@ -268,8 +268,7 @@ fn is_registered(
     extension: &TenantKey<Extension>,
     (source, call_id): (IpAddr, &str),
 ) -> bool {
-    let row = state.registrations.get(extension);
-    let mut phones = row.into_iter().flat_map(|row| &row.bindings);
+    let mut phones = bindings::of_extension(state, extension).iter();
     phones.any(|phone| phone.call_id == call_id && phone.flow.remote.ip() == source)
 }
 
@@ -286,10 +285,8 @@ fn changed_user_agent(
         .filter(|letter| !letter.is_control())
         .take(USER_AGENT_CHARS)
         .collect();
-    let row = state.registrations.get(extension);
-    let is_stored = row
-        .into_iter()
-        .flat_map(|row| &row.bindings)
+    let is_stored = bindings::of_extension(state, extension)
+        .iter()
         .any(|binding| {
             binding.contact == contact
                 && binding.call_id == request.headers.call_id()
@@ -316,9 +313,7 @@ fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactReque
         instance,
         listens_at: listens_at.flatten(),
         is_check: contact.is_check,
-        server: None,
-        token: None,
-        user_agent: None,
+        ..ContactRequest::default()
     }
 }
 

@@ -69,13 +69,10 @@ impl FarEnd {
             (None, Some(_)) => FarEndTrust::Digest,
             (None, None) => FarEndTrust::Nothing,
         };
-        let contact = ReturnRoutability::Early;
         Self {
             host,
             proof,
-            contact,
-            goes_on: false,
-            sequence_start: None,
+            ..Self::UNKNOWN
         }
     }
 
@@ -101,8 +98,7 @@ impl FarEnd {
             host,
             proof,
             contact,
-            goes_on: false,
-            sequence_start: None,
+            ..Self::UNKNOWN
         }
     }
 

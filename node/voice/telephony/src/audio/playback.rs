@@ -26,11 +26,12 @@ pub fn leg_key(leg: LegId) -> LegKey {
 }
 
 pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
-    let call = shared.legs.call_of(leg);
-    let state = shared.state.read();
-    let site = call.and_then(|call| state.site(&state.calls.get(&call)?.tenant));
-    site.map(|site| ToneZone::from_calling_code(&site.numbering.country))
-        .unwrap_or_default()
+    let zone = shared.with_call(leg, |state, call| {
+        Some(ToneZone::from_calling_code(
+            &state.site(&call.tenant)?.numbering.country,
+        ))
+    });
+    zone.unwrap_or_default()
 }
 
 /// An announcement as a leg hears it.
@@ -103,94 +104,73 @@ pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
         // A key that goes on by signalling may need a new connection.
         let _signalling = runtime.enter();
         while let Some(event) = events.recv() {
-            let carrier = leg_of(event.leg()).map_or(&shared, |leg| shared.instance_for(leg));
-            take(carrier, &event);
+            if let Some(id) = leg_of(event.leg()) {
+                take(shared.instance_for(id), id, &event);
+            }
         }
     };
     strowger_supervisor::spawn_thread("media-events", run);
 }
 
-fn take(shared: &Shared, event: &Event) {
+fn take(shared: &Shared, id: LegId, event: &Event) {
     match event {
         Event::PlayEnded {
-            leg,
             token,
             complete: true,
-        } => play_ended(shared, *leg, *token),
-        Event::FirstPacket { leg, .. } => {
-            if let Some(id) = leg_of(*leg) {
-                on_media_received(shared, id);
-            }
-        }
+            ..
+        } => play_ended(shared, id, *token),
+        Event::FirstPacket { .. } => on_media_received(shared, id),
         Event::NoAudio {
             leg,
             for_ms,
             packets_received,
         } => {
             debug!(%leg, for_ms, "no RTP from the remote party");
-            if let Some(id) = leg_of(*leg) {
-                rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
-            }
+            rtp_timeout::on_rtp_stopped(shared, id, *packets_received);
         }
         Event::AudioMissing {
-            leg,
             for_ms,
             packets_received,
+            ..
         } => {
-            let Some(id) = leg_of(*leg) else { return };
             let (quiet, before) = (Duration::from_millis(*for_ms), *packets_received);
             shared.legs.with_entry(id, |entry| {
                 entry.sound.on_rtp_stopped(quiet, before, Instant::now());
             });
         }
-        Event::AudioBack { leg } => {
-            let Some(id) = leg_of(*leg) else { return };
+        Event::AudioBack { .. } => {
             let speaks = |entry: &mut LegEntry| entry.sound.on_rtp_resumed(Instant::now());
             shared.legs.with_entry(id, speaks);
         }
-        Event::Measured { leg, stats } => {
-            if let Some(id) = leg_of(*leg) {
-                if stats.packets_received > 0 || stats.remote_reports > 0 {
-                    on_media_received(shared, id);
-                }
-                quality::on_leg_stats(shared, id, stats);
-                srtp::on_leg_stats(shared, id, stats);
-                rtp_sequence::on_leg_stats(shared, id, stats);
-            }
-        }
-        Event::Amd { leg, result } => amd_ended(shared, *leg, *result),
-        Event::RolledOver { leg, rollover } => {
-            if let Some(id) = leg_of(*leg) {
-                srtp::on_rollover(shared, id, *rollover);
-            }
-        }
-        Event::Secured { leg, keys } => {
-            if let Some(id) = leg_of(*leg) {
+        Event::Measured { stats, .. } => {
+            if stats.packets_received > 0 || stats.remote_reports > 0 {
                 on_media_received(shared, id);
-                srtp::on_dtls_keys(shared, id, *keys);
             }
+            quality::on_leg_stats(shared, id, stats);
+            srtp::on_leg_stats(shared, id, stats);
+            rtp_sequence::on_leg_stats(shared, id, stats);
+        }
+        Event::Amd { result, .. } => {
+            send_to_actor(shared, id, LegEvent::Amd(*result));
+        }
+        Event::RolledOver { rollover, .. } => srtp::on_rollover(shared, id, *rollover),
+        Event::Secured { keys, .. } => {
+            on_media_received(shared, id);
+            srtp::on_dtls_keys(shared, id, *keys);
         }
         Event::Digit {
-            leg,
-            digit,
-            duration_ms,
+            digit, duration_ms, ..
         }
         | Event::HeldDigit {
-            leg,
-            digit,
-            duration_ms,
+            digit, duration_ms, ..
         } => {
-            let Some(id) = leg_of(*leg) else { return };
             let (digit, ms) = (*digit, *duration_ms);
             let is_held = matches!(event, Event::HeldDigit { .. });
             dtmf::on_rtp_dtmf(shared, id, DtmfPress { digit, ms }, is_held);
         }
         Event::InbandDigit {
-            leg,
-            digit,
-            duration_ms,
+            digit, duration_ms, ..
         } => {
-            let Some(id) = leg_of(*leg) else { return };
             let (digit, ms) = (*digit, *duration_ms);
             dtmf::on_inband_dtmf(shared, id, DtmfPress { digit, ms });
         }
@@ -198,16 +178,13 @@ fn take(shared: &Shared, event: &Event) {
     }
 }
 
-fn amd_ended(shared: &Shared, leg: LegKey, result: strowger_media::amd::AmdResult) {
-    if let Some(leg) = leg_of(leg)
-        && let Some((call, call_registry)) = shared.legs.call_of(leg).zip(shared.call_registry())
-    {
-        call_registry.send_leg_event(call, leg, LegEvent::Amd(result));
-    }
+/// False if the leg's call has no actor; the event is then dropped.
+fn send_to_actor(shared: &Shared, leg: LegId, event: LegEvent) -> bool {
+    let place = shared.legs.call_of(leg).zip(shared.call_registry());
+    place.is_some_and(|(call, call_registry)| call_registry.send_leg_event(call, leg, event))
 }
 
-fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
-    let Some(id) = leg_of(leg) else { return };
+fn play_ended(shared: &Shared, id: LegId, token: PlayToken) {
     match shared.legs.finish_play(id, token) {
         Some((_, Audio::Say(_, Announcement::CallerLeft))) => late_notice::on_played(shared, id),
         Some((call, audio)) => report_played(shared, call, id, audio),
@@ -219,10 +196,7 @@ fn play_ended(shared: &Shared, leg: LegKey, token: PlayToken) {
 /// written to the daemon's log: they may be secrets.
 pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
     crate::streams::bot::send_dtmf(shared, leg, key);
-    let place = shared.legs.call_of(leg).zip(shared.call_registry());
-    place.is_some_and(|(call, call_registry)| {
-        call_registry.send_leg_event(call, leg, LegEvent::Key(key))
-    })
+    send_to_actor(shared, leg, LegEvent::Key(key))
 }
 
 pub fn report_played(shared: &Shared, call: strowger_model::ids::CallId, leg: LegId, audio: Audio) {

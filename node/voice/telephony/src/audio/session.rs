@@ -46,21 +46,12 @@ impl Offer {
             });
         };
         let parsed = sdp::parse(text)?;
-        if parsed.fax().is_some()
-            && parsed
-                .audio()
-                .is_none_or(|audio| shared_codecs(audio).is_empty())
-        {
-            return Ok(Self {
-                sdp: Some(text.to_owned()),
-                codecs: Codec::G711.to_vec(),
-            });
-        }
-        let audio = parsed.audio().ok_or(sdp::OfferRejection::NoAudio)?;
-        let codecs = shared_codecs(audio);
-        if codecs.is_empty() {
-            return Err(sdp::OfferRejection::NoCommonCodec.into());
-        }
+        let codecs = match parsed.audio().map(shared_codecs) {
+            Some(codecs) if !codecs.is_empty() => codecs,
+            _ if parsed.fax().is_some() => Codec::G711.to_vec(),
+            Some(_) => return Err(sdp::OfferRejection::NoCommonCodec.into()),
+            None => return Err(sdp::OfferRejection::NoAudio.into()),
+        };
         Ok(Self {
             sdp: Some(text.to_owned()),
             codecs,
@@ -155,20 +146,7 @@ impl MediaSession {
             protection: srtp_policy::for_new_leg(terms.secure),
             web: None,
         };
-        Ok(Self {
-            leg,
-            far,
-            keys: terms.keys,
-            local,
-            accepted: terms.accepted_codecs().to_vec(),
-            agreed: None,
-            pending: None,
-            proposed: None,
-            theirs: None,
-            theirs_before: None,
-            browser_keys: None,
-            modem: None,
-        })
+        Ok(Self::new(leg, terms, far, terms.keys, local))
     }
 
     /// Resumes a session as it was last agreed, at its old ports. If the ports are taken, `patient`
@@ -203,31 +181,19 @@ impl MediaSession {
             terms.keys
         };
         let before = shared_codecs(stream);
-        let mut session = Self {
-            leg,
-            far,
-            keys,
-            local: LocalMedia {
-                ip: terms.seen_as,
-                port: open.rtp_port,
-                codecs: terms.reoffer_codecs(before.clone()),
-                events: keys == TrunkDtmfMode::Events,
-                direction: Direction::SendRecv,
-                session: leg.0,
-                previous: Some(heard.ours.to_owned()),
-                fax: stream.fax.clone(),
-                protection: srtp_policy::for_resumed_leg(terms.secure, stream),
-                web: stream.web.clone(),
-            },
-            accepted: terms.accepted_codecs().to_vec(),
-            agreed: None,
-            pending: None,
-            proposed: None,
-            theirs: None,
-            theirs_before: None,
-            browser_keys: None,
-            modem: None,
+        let local = LocalMedia {
+            ip: terms.seen_as,
+            port: open.rtp_port,
+            codecs: terms.reoffer_codecs(before.clone()),
+            events: keys == TrunkDtmfMode::Events,
+            direction: Direction::SendRecv,
+            session: leg.0,
+            previous: Some(heard.ours.to_owned()),
+            fax: stream.fax.clone(),
+            protection: srtp_policy::for_resumed_leg(terms.secure, stream),
+            web: stream.web.clone(),
         };
+        let mut session = Self::new(leg, terms, far, keys, local);
         let agreed = heard.theirs.map(|theirs| {
             session.theirs = Some(theirs.to_owned());
             match heard.role {
@@ -260,6 +226,34 @@ impl MediaSession {
             None => {}
         }
         Ok(session)
+    }
+
+    fn new(
+        leg: LegId,
+        terms: &MediaPolicy,
+        far: FarEnd,
+        keys: TrunkDtmfMode,
+        local: LocalMedia,
+    ) -> Self {
+        Self {
+            leg,
+            far,
+            keys,
+            local,
+            accepted: terms.accepted_codecs().to_vec(),
+            agreed: None,
+            pending: None,
+            proposed: None,
+            theirs: None,
+            theirs_before: None,
+            browser_keys: None,
+            modem: None,
+        }
+    }
+
+    /// The staged session if there is one, else the one in force.
+    fn latest(&self) -> Option<&NegotiatedMedia> {
+        self.pending.as_ref().or(self.agreed.as_ref())
     }
 
     /// True if audio for the far end is really sent to it.
@@ -432,15 +426,14 @@ impl MediaSession {
 
     /// Whether the far end has put us on hold, as agreed or about to be.
     pub fn is_held(&self) -> bool {
-        let latest = self.pending.as_ref().or(self.agreed.as_ref());
-        latest.is_some_and(|answered| !answered.direction.sends())
+        self.latest()
+            .is_some_and(|answered| !answered.direction.sends())
     }
 
     /// True if the far end need not send any audio, as agreed or about to be: it has put us on hold, or
     /// only listens.
     pub fn may_be_silent(&self) -> bool {
-        let latest = self.pending.as_ref().or(self.agreed.as_ref());
-        let direction = latest.map(|answered| answered.direction);
+        let direction = self.latest().map(|answered| answered.direction);
         direction.is_some_and(|direction| !direction.sends() || !direction.receives())
     }
 
@@ -462,8 +455,8 @@ impl MediaSession {
 
     /// True if the sound is encrypted, as agreed or about to be. `None` before anything is agreed.
     pub fn is_encrypted(&self) -> Option<bool> {
-        let latest = self.pending.as_ref().or(self.agreed.as_ref());
-        latest.map(|answered| answered.srtp.is_some() || answered.web.is_some())
+        self.latest()
+            .map(|answered| answered.srtp.is_some() || answered.web.is_some())
     }
 
     /// Our offer of fax in the place of sound. The session in force stays until the far end agrees.
@@ -526,8 +519,7 @@ impl MediaSession {
 
     /// The terms of the fax in the place of sound, as agreed or about to be.
     pub fn fax(&self) -> Option<&T38Params> {
-        let latest = self.pending.as_ref().or(self.agreed.as_ref());
-        latest?.fax.as_ref()
+        self.latest()?.fax.as_ref()
     }
 
     pub fn dtmf_mode(&self) -> TrunkDtmfMode {
@@ -551,9 +543,8 @@ impl MediaSession {
 
     /// The codec agreed or about to be, or the one that we would like best.
     pub fn codec(&self) -> Codec {
-        let latest = self.pending.as_ref().or(self.agreed.as_ref());
         let best = || self.local.codecs.first().copied();
-        let agreed = latest.map(|answered| answered.codec);
+        let agreed = self.latest().map(|answered| answered.codec);
         agreed.or_else(best).unwrap_or(Codec::Pcmu)
     }
 

@@ -21,7 +21,6 @@ use strowger_model::cluster::address::AddressRow;
 use strowger_model::cluster::host::AddressBarReason;
 use strowger_model::command::Command;
 use strowger_model::ids::{LegId, NodeId};
-use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_platform::systemd::{self, WatchdogCheck};
 use strowger_sip::endpoint::Endpoint;
@@ -385,16 +384,18 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
     }
     // The nodes of a demonstration share all of 127.0.0.0/8. If the port is taken there, another
     // of these nodes has it and is about to end.
-    let is_on_wire = || {
-        !matches!(
-            interface::reachability_error(address),
-            Some(AddAddressError::NoNetwork(_))
-        )
-    };
-    let is_shared = address.is_loopback() && !is_on_wire();
+    let is_shared = address.is_loopback() && !is_on_link(address);
     if !(is_shared && bar == AddressBarReason::PortTaken) {
         give_up(shared, address, bar).await;
     }
+}
+
+/// True if the address is in the subnet of a local interface, even one that is down.
+fn is_on_link(address: IpAddr) -> bool {
+    !matches!(
+        interface::reachability_error(address),
+        Some(AddAddressError::NoNetwork(_))
+    )
 }
 
 /// Tells the other nodes that this node cannot have an address.
@@ -459,11 +460,8 @@ async fn leave_vanished(shared: &Shared) {
         return;
     };
     for address in endpoint.bound_addresses() {
-        let on_wire = !matches!(
-            interface::reachability_error(address),
-            Some(AddAddressError::NoNetwork(_))
-        );
-        if on_wire && !interface::is_local_address(address) && shared.cluster.can_act() {
+        if is_on_link(address) && !interface::is_local_address(address) && shared.cluster.can_act()
+        {
             warn!(code = code::BIND, %address, "service address disappeared from its interface");
             endpoint.unbind(address).await;
         }
@@ -489,9 +487,9 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
             let what =
                 format!("{port} is already in use: phones and browsers cannot connect to it");
             let next = "stop the process using it, or set another port in node.toml";
-            let severity = Severity::Warning;
-            let conditions = &shared.conditions;
-            conditions.raise(code::BIND, key(&port), severity, what, next);
+            shared
+                .conditions
+                .warning(code::BIND, key(&port), what, next);
         }
     }
 }
@@ -515,8 +513,7 @@ fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
              node only intermittently"
         );
         let next = "change that host's IP address; find it in the network switch's MAC table";
-        let (key, severity) = (address.to_string(), Severity::Critical);
-        conditions.raise(code::ADDRESS_USED_TWICE, key, severity, what, next);
+        conditions.critical(code::ADDRESS_USED_TWICE, address.to_string(), what, next);
     }
 }
 

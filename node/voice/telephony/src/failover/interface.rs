@@ -157,6 +157,15 @@ struct Kernel {
 }
 
 impl Kernel {
+    fn send(&self, nic: &Nic, frame: &[u8]) -> nix::Result<usize> {
+        sendto(
+            self.wire.as_raw_fd(),
+            frame,
+            &nic.link,
+            MsgFlags::MSG_DONTWAIT,
+        )
+    }
+
     async fn put(&self, address: IpAddr, index: u32) -> Result<(), AddAddressError> {
         put(&self.netlink.handle()?, address, index).await
     }
@@ -232,12 +241,7 @@ impl Interfaces {
         self.asked.lock().insert(address, None);
         let mut answered = None;
         for _ in 0..PROBES {
-            if let Err(error) = sendto(
-                kernel.wire.as_raw_fd(),
-                &probe_frame(address, nic.mac),
-                &nic.link,
-                MsgFlags::MSG_DONTWAIT,
-            ) {
+            if let Err(error) = kernel.send(&nic, &probe_frame(address, nic.mac)) {
                 debug!(%address, %error, "cannot send address probe");
             }
             tokio::time::sleep(PROBE_PAUSE).await;
@@ -258,10 +262,8 @@ impl Interfaces {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
-        let socket = kernel.wire.as_raw_fd();
         for (address, nic) in &*self.lifted.lock() {
-            let frame = probe_frame(*address, nic.mac);
-            if let Err(error) = sendto(socket, &frame, &nic.link, MsgFlags::MSG_DONTWAIT) {
+            if let Err(error) = kernel.send(nic, &probe_frame(*address, nic.mac)) {
                 debug!(%address, %error, "cannot send ARP/NDP request");
             }
         }
@@ -400,9 +402,8 @@ impl Interfaces {
         let Some(kernel) = self.kernel.get() else {
             return;
         };
-        let socket = kernel.wire.as_raw_fd();
         for frame in announcements(address, nic.mac) {
-            if let Err(error) = sendto(socket, &frame, &nic.link, MsgFlags::MSG_DONTWAIT) {
+            if let Err(error) = kernel.send(&nic, &frame) {
                 warn!(code = "SW0107", %address, %error, "cannot announce service address");
             }
         }

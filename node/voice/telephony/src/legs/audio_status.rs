@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use strowger_model::call::CallRow;
 use strowger_model::call::quality::LiveQuality;
 use strowger_model::ids::LegId;
 use strowger_state::Wake;
@@ -42,11 +41,8 @@ pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
 
 /// A caller has acknowledged our answer. If the caller is known by an address alone, the call may wait for that.
 pub(super) fn on_ack(shared: &Shared, leg: LegId) {
-    let call = shared.legs.call_of(leg);
-    let waits = call.filter(|call| {
-        let state = shared.state.read();
-        let row = state.calls.get(call);
-        row.and_then(CallRow::leg_awaiting_ack) == Some(leg)
+    let waits = shared.with_call(leg, |_, call| {
+        (call.leg_awaiting_ack() == Some(leg)).then_some(call.id)
     });
     if let Some((call, call_registry)) = waits.zip(shared.call_registry()) {
         call_registry.wake(&Wake::Call(call));
@@ -148,14 +144,13 @@ mod tests {
     use strowger_model::ids::CallId;
 
     use super::*;
-    use crate::audio::session::Offer;
 
     #[test]
     fn bye_that_crosses_the_answer_is_told_from_a_short_talk() {
         let (table, answered) = (LegTable::default(), Instant::now());
         let leg = |is_caller| {
             let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-            LegEntry::new(CallId(1), address, is_caller, Offer::default())
+            LegEntry::new(CallId(1), address, is_caller)
         };
         let rung = |answered_at| {
             let mut rung = leg(false);

@@ -25,9 +25,9 @@ use strowger_supervisor::task;
 use tracing::info;
 
 use super::super::Shared;
+use super::rerouting::packets_received;
 use super::{LegEntry, LegTable, NodeLegs, log_leg_error};
 use crate::audio::allowed_hosts::ReturnRoutability;
-use crate::audio::playback::leg_key;
 use crate::signalling::options;
 
 /// How often the callers are checked.
@@ -113,7 +113,8 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         let legs = answered.iter().map(|(leg, _)| *leg);
         let due = acks.due(legs, now, (ACK_MAX, LOOK));
         for (leg, sip) in answered {
-            if due.contains(&leg) && is_unheard(&shared, leg).await {
+            // An overloaded engine reports nothing, and the next round asks again.
+            if due.contains(&leg) && packets_received(&shared, leg).await == Some(0) {
                 info!(%leg, "no ACK or RTP from the caller; ending the leg");
                 log_leg_error(leg, sip.end_as_lost());
             }
@@ -167,15 +168,6 @@ fn hears_answers(shared: &Shared, dialog: &Dialog) -> bool {
     let ours = dialog.flow.local.ip();
     let hears = |one: &Endpoint| !one.is_quiet() && one.bound_for(ours).is_some();
     shared.endpoint().is_some_and(hears) && shared.cluster.lease_valid()
-}
-
-/// True if no audio has come on a leg. The engine is asked on a thread that may block.
-async fn is_unheard(shared: &Arc<Shared>, leg: LegId) -> bool {
-    let own = Arc::clone(shared);
-    let stats = task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
-    // An engine that is busy says nothing: the leg is judged with the next look.
-    let stats = stats.await.ok().and_then(Result::ok);
-    stats.is_some_and(|stats| stats.packets_received == 0)
 }
 
 #[cfg(test)]

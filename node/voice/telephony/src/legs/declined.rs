@@ -47,35 +47,32 @@ fn give_up_silent(shared: &Arc<Shared>, leg: LegId, pause: Duration) {
 
 /// True while somebody rings to whom another phone of the same extension has sent the call.
 fn rings_elsewhere(shared: &Shared, leg: LegId) -> bool {
-    let call = shared.legs.call_of(leg);
-    let state = shared.state.read();
-    let row = call.and_then(|call| state.calls.get(&call));
-    row.is_some_and(|row| {
-        let role = row.leg(leg).map(|leg| &leg.role);
-        matches!(role, Some(LegRole::Extension(extension)) if is_forwarded_by(row, extension))
-    })
+    let is_forwarded = shared.with_call(leg, |_, call| {
+        let role = &call.leg(leg)?.role;
+        Some(matches!(role, LegRole::Extension(extension) if is_forwarded_by(call, extension)))
+    });
+    is_forwarded == Some(true)
 }
 
 /// The other legs to phones of the same party, and when their calls were sent.
 fn others(shared: &Shared, leg: LegId) -> Vec<(LegId, Leg, Instant)> {
-    let Some(call) = shared.legs.call_of(leg) else {
-        return Vec::new();
-    };
-    let rung: Vec<LegId> = {
-        let state = shared.state.read();
-        let legs = state.calls.get(&call).map(|row| row.legs.as_slice());
-        let legs = legs.unwrap_or_default();
-        let own = legs.iter().find(|row| row.id == leg);
-        let own = own.map(|row| &row.role);
-        let own = own.filter(|role| matches!(role, LegRole::Extension(_) | LegRole::Agent(_)));
-        let others = legs.iter().filter(|row| row.id != leg);
+    let rung: Option<Vec<LegId>> = shared.with_call(leg, |_, call| {
+        let own = call
+            .legs
+            .iter()
+            .find(|row| row.id == leg)
+            .map(|row| &row.role);
+        let own = own.filter(|role| matches!(role, LegRole::Extension(_) | LegRole::Agent(_)))?;
+        let others = call
+            .legs
+            .iter()
+            .filter(|row| row.id != leg && row.role == *own);
         let others = others.filter(|row| row.is_live() && row.want == DesiredLegState::Alert);
-        let others = others.filter(|row| Some(&row.role) == own);
-        others.map(|row| row.id).collect()
-    };
+        Some(others.map(|row| row.id).collect())
+    });
     let sent = |leg: LegId| {
         let sent = |entry: &mut super::LegEntry| Some((leg, entry.sip.clone()?, entry.began));
         shared.legs.with_entry(leg, sent).flatten()
     };
-    rung.into_iter().filter_map(sent).collect()
+    rung.into_iter().flatten().filter_map(sent).collect()
 }

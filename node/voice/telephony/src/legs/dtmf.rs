@@ -48,6 +48,16 @@ struct Waiting {
     is_held: bool,
 }
 
+impl Waiting {
+    fn held(press: DtmfPress, came: TrunkDtmfMode) -> Self {
+        Self {
+            press,
+            came,
+            is_held: true,
+        }
+    }
+}
+
 /// How a far end sends its keys.
 #[derive(Debug, Default)]
 pub struct DtmfState {
@@ -128,23 +138,14 @@ fn way(came: TrunkDtmfMode, goes: TrunkDtmfMode) -> Way {
 
 /// True if the phone of a leg may dial codes while it talks: one of the house, if the site has such codes.
 pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
-    let Some(call) = shared.legs.call_of(leg) else {
-        return false;
-    };
-    let state = shared.state.read();
-    let Some(row) = state.calls.get(&call) else {
-        return false;
-    };
-    let is_ours = row
-        .leg(leg)
-        .is_some_and(|leg| row.is_extension_or_agent(leg.transport_role()));
-    let has_codes = state.site(&row.tenant).is_some_and(|site| {
-        let codes = &site.codes;
-        let in_talk = [&codes.transfer, &codes.join, &codes.record].into_iter();
+    let can_dial = shared.with_call(leg, |state, call| {
+        let is_ours = call.is_extension_or_agent(call.leg(leg)?.transport_role());
+        let site = state.site(&call.tenant)?;
+        let in_talk = [&site.codes.transfer, &site.codes.join, &site.codes.record].into_iter();
         let secrets = site.workplace.secrets.values().map(|spec| &spec.code);
-        in_talk.chain(secrets).any(|code| !code.is_empty())
+        Some(is_ours && in_talk.chain(secrets).any(|code| !code.is_empty()))
     });
-    is_ours && has_codes
+    can_dial == Some(true)
 }
 
 /// Notes a press of a leg. False if the far end sends the same press in another way too, and it counts
@@ -174,22 +175,12 @@ pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool)
 
 /// Takes in an in-band digit from a leg with another DTMF mode.
 pub fn on_inband_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
-    let one = Waiting {
-        press,
-        came: TrunkDtmfMode::Sound,
-        is_held: true,
-    };
-    take(shared, leg, one);
+    take(shared, leg, Waiting::held(press, TrunkDtmfMode::Sound));
 }
 
 pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     on_media_received(shared, leg);
-    let one = Waiting {
-        press,
-        came: TrunkDtmfMode::Info,
-        is_held: true,
-    };
-    take(shared, leg, one);
+    take(shared, leg, Waiting::held(press, TrunkDtmfMode::Info));
 }
 
 /// Sends a digit of a command to a far end.
@@ -209,11 +200,7 @@ pub(super) fn inject(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
 /// Like one in an INFO, such a digit is not in the audio.
 fn generated(digit: DtmfDigit, ms: u32) -> Option<Waiting> {
     let digit = Digit::from_char(digit.as_char())?;
-    Some(Waiting {
-        press: DtmfPress { digit, ms },
-        came: TrunkDtmfMode::Info,
-        is_held: true,
-    })
+    Some(Waiting::held(DtmfPress { digit, ms }, TrunkDtmfMode::Info))
 }
 
 fn take(shared: &Shared, leg: LegId, one: Waiting) {

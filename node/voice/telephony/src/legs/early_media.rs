@@ -68,15 +68,10 @@ pub(super) fn source_for(shared: &Shared, listener: LegId) -> Option<LegId> {
 /// Updates all legs of the call of `leg`: one fork may ring while another is bridged.
 fn update_ringback(shared: &Shared, leg: LegId) {
     let zone = tone_zone(shared, leg);
-    let call = shared.legs.call_of(leg);
-    let mut forks: Vec<LegId> = {
-        let state = shared.state.read();
-        let row = call.and_then(|call| state.calls.get(&call));
-        row.into_iter()
-            .flat_map(|row| &row.legs)
-            .map(|row| row.id)
-            .collect()
-    };
+    let forks = shared.with_call(leg, |_, call| {
+        Some(call.legs.iter().map(|row| row.id).collect())
+    });
+    let mut forks: Vec<LegId> = forks.unwrap_or_default();
     let mut legs = shared.legs.legs.lock();
     forks.retain(|fork| legs.get(fork).is_some_and(|entry| entry.is_early()));
     if !forks

@@ -30,19 +30,14 @@ impl NodeLegs {
     /// Reports a leg as ended if that has not happened some time after we asked for it.
     pub(super) fn force_end_after_timeout(&self, leg: LegId) {
         let shared = Arc::clone(&self.shared);
-        let call = shared.legs.with_entry(leg, |entry| entry.call);
-        let over_trunk = call.is_some_and(|call| {
-            let state = shared.state.read();
-            let row = state.calls.get(&call);
-            row.is_some_and(|row| {
-                row.leg(leg).is_some_and(|one| match one.transport_role() {
-                    LegRole::Caller => row.from.trunk.is_some(),
-                    LegRole::Trunk(..) => true,
-                    LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
-                })
+        let over_trunk = shared.with_call(leg, |_, call| {
+            Some(match call.leg(leg)?.transport_role() {
+                LegRole::Caller => call.from.trunk.is_some(),
+                LegRole::Trunk(..) => true,
+                LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Supervisor(_) => false,
             })
         });
-        let (patience, cause) = if over_trunk {
+        let (patience, cause) = if over_trunk == Some(true) {
             (ENDING_TRUNK, Cause::SILENCE)
         } else {
             (ENDING, Cause::NORMAL)

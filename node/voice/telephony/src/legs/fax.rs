@@ -167,8 +167,7 @@ pub(super) fn send_offer(
     propose: impl FnOnce(&mut MediaSession) -> String,
 ) -> bool {
     let prepared = shared.legs.with_entry(leg, |entry| {
-        let is_settled = entry.answered && !entry.ended && entry.moved_at.is_none();
-        let is_free = is_settled && entry.common.offered.is_none();
+        let is_free = entry.is_settled() && entry.common.offered.is_none();
         let sip = entry.sip.clone().filter(|_| is_free)?;
         let offer = propose(entry.session.as_mut()?);
         entry.common.offered = Some(reason);

@@ -1,7 +1,5 @@
 //! Plays the report on a feature code: the tone, recorded words, and names that a voice speaks.
 
-use std::sync::Arc;
-
 use strowger_audio::speech::prompt_pack::Phrase;
 use strowger_audio::speech::tts::Utterance;
 use strowger_media::{Clip, PlayToken, Tone};
@@ -26,7 +24,7 @@ impl NodeLegs {
         play: (LegId, PlayToken),
         report: FeatureCodeReport,
     ) {
-        let own = Self::new(Arc::clone(&self.shared));
+        let own = self.clone();
         task::spawn(async move {
             let clip = put_together(&own.shared, &report).await;
             own.play_clip(play, clip);

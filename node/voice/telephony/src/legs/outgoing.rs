@@ -22,7 +22,7 @@ use super::{LegEntry, LegTable, NodeLegs, connected_party, ended, optional_srtp,
 use crate::audio::allowed_hosts::FarEnd;
 use crate::audio::media_policy::MediaPolicy;
 use crate::audio::overload;
-use crate::audio::session::{MediaSession, Offer, SessionError};
+use crate::audio::session::{MediaSession, SessionError};
 use crate::audio::srtp_policy::{effective_mode, is_encrypted_only, is_secure_flow};
 use crate::failover::interface::is_this_machine;
 use crate::failover::orphaned_legs;
@@ -153,10 +153,10 @@ fn further_ports(
 
 impl NodeLegs {
     pub(super) fn port_priority(&self, leg: LegId) -> PortPriority {
-        let call = self.shared.legs.call_of(leg);
-        let state = self.shared.state.read();
-        let call = call.and_then(|call| state.calls.get(&call));
-        call.map_or(PortPriority::Ordinary, |call| need(&state, call))
+        let priority = self
+            .shared
+            .with_call(leg, |state, call| Some(need(state, call)));
+        priority.unwrap_or(PortPriority::Ordinary)
     }
 
     /// The terms of a leg's session; `None` if there is no such leg.
@@ -203,13 +203,10 @@ impl NodeLegs {
 
     /// The codec of the party with whom a caller is about to talk, if that party has agreed on one.
     pub(super) fn peer_codec(&self, caller: LegId) -> Option<Codec> {
-        let call = self.shared.legs.call_of(caller)?;
-        let others: Vec<LegId> = {
-            let state = self.shared.state.read();
-            let legs = state.calls.get(&call)?.legs.iter();
-            let others = legs.map(|row| row.id).filter(|leg| *leg != caller);
-            others.collect()
-        };
+        let others: Vec<LegId> = self.shared.with_call(caller, |_, call| {
+            let legs = call.legs.iter().map(|row| row.id);
+            Some(legs.filter(|leg| *leg != caller).collect())
+        })?;
         let legs = self.shared.legs.legs.lock();
         let agreed = |leg: &LegId| {
             let entry = legs.get(leg).filter(|entry| !entry.ended)?;
@@ -242,9 +239,8 @@ impl NodeLegs {
     /// Sends the INVITE as soon as the phone's old call is over.
     pub(super) fn invite_when_free(&self, call: &CallRow, leg: LegId) {
         orphaned_legs::end_due_legs(&self.shared);
-        let entry = LegEntry::new(call.id, call.address, false, Offer::default());
-        self.shared.legs.insert(leg, entry);
-        let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
+        self.shared.legs.insert_placeholder(call, leg);
+        let (own, call) = (self.clone(), call.clone());
         task::spawn(async move {
             let until = Instant::now() + RUNG_MAX;
             let mut is_cancelled = false;
@@ -270,25 +266,19 @@ impl NodeLegs {
         let shared = &self.shared;
         // First cancel what rang at this phone before.
         orphaned_legs::end_due_legs(shared);
-        let target = call
-            .leg(leg)
-            .and_then(|row| row.target.as_ref())
-            .ok_or(Cause::FAILURE)?;
+        let row = call.leg(leg).ok_or(Cause::FAILURE)?;
+        let target = row.target.as_ref().ok_or(Cause::FAILURE)?;
         let (way, flow) = self.invite_route(call, leg, target)?;
         // If it says nothing or refuses, the call goes on to another address of this host.
         let other_than = Some(flow.remote).filter(|_| way.flows.len() > 1);
-        let secure = call.leg(leg);
-        let secure = secure.map(|row| shared.state.read().leg_security(call, row));
-        let secure = secure.unwrap_or_default();
+        let secure = shared.state.read().leg_security(call, row);
         if secure == EncryptionPolicy::Required && !is_secure_flow(&flow) {
             // Anybody on the way could read our keys.
             return Err(Cause::UNENCRYPTED);
         }
         let caller = call.caller().map(|row| row.id);
         let address = shared.address_facing(call.address, &flow);
-        let role = call
-            .leg(leg)
-            .map_or(&LegRole::Caller, LegRow::transport_role);
+        let role = row.transport_role();
         let far = FarEnd::for_callee(role, target, flow.remote.ip());
         let need = need(&shared.state.read(), call);
         // When an emergency service answers, the caller's ports must be open.
@@ -300,7 +290,7 @@ impl NodeLegs {
         let talks = caller.filter(|_| !matches!(role, LegRole::Supervisor(_)));
         let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
         let ports = further_ports(shared, call, leg)?;
-        let trunk = call.leg(leg).and_then(|row| State::trunk_of(call, row));
+        let trunk = State::trunk_of(call, row);
         let terms = MediaPolicy::new(shared, call.id, (address, far.host), trunk.as_ref())
             .with_srtp(secure);
         let terms = overload::restrict_codecs(shared, terms, &codecs)?;
@@ -318,7 +308,7 @@ impl NodeLegs {
         let fuller = session.fallback_offer().filter(|_| may_be_wide);
         let offers =
             optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
-        let mut entry = LegEntry::new(call.id, address, false, Offer::default());
+        let mut entry = LegEntry::new(call.id, address, false);
         entry.session = Some(session);
         entry.ports = ports;
         entry.far = far;
@@ -329,7 +319,7 @@ impl NodeLegs {
             .with_entry(leg, |old| old.recovery.clone())
             .flatten();
         entry.recovery.clone_from(&recovery);
-        let continued = call.leg(leg).and_then(LegRow::continued_epoch);
+        let continued = row.continued_epoch();
         entry.has_stale_offer = continued.is_some();
         let token = LegToken {
             index: leg.index(),
@@ -350,9 +340,7 @@ impl NodeLegs {
         let (patience, language) = {
             let state = shared.state.read();
             let language = late_notice::language(&state, call, role);
-            let patience = call.leg(leg);
-            let patience = patience.and_then(|leg| state.trunk_timeout(call, leg));
-            (patience, language)
+            (state.trunk_timeout(call, row), language)
         };
         let heard_within = phone_patience(shared, call, leg);
         let parts = |entry: &mut LegEntry| entry.late_notice.language = language;
@@ -374,13 +362,7 @@ impl NodeLegs {
             None => headers.extend(asked),
         }
         headers.extend(trunk.is_some().then(early_media_supported));
-        headers.extend(diversion::headers(
-            shared,
-            call,
-            call.leg(leg),
-            &to,
-            &way.host,
-        ));
+        headers.extend(diversion::headers(shared, call, row, &to, &way.host));
         // Another exchange may send the call back to us; a phone that registered does not.
         if target.flow.is_none() {
             headers.extend(self.max_forwards(call));
@@ -582,12 +564,7 @@ pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEve
 }
 
 pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
-    let call = shared.legs.call_of(leg);
-    let state = shared.state.read();
-    let trunk = call
-        .and_then(|call| state.calls.get(&call))
-        .and_then(|call| State::trunk_of(call, call.leg(leg)?));
-    trunk.map_or(Cause::from_status(503), |_| {
+    shared.trunk_of(leg).map_or(Cause::from_status(503), |_| {
         strowger_model::trunk::UNREACHABLE
     })
 }

@@ -4,7 +4,6 @@
 //! meanwhile (see `listening`). The caller hears ringing, not silence. If there is no other phone that could take
 //! the call, it rings so until the phone is back, or as long as any phone may ring.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strowger_actors::ports::LegEvent;
@@ -12,7 +11,7 @@ use strowger_model::call::{CallRow, LegTarget};
 use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
-use super::{LegEntry, NodeLegs, Offer, report_event, to_sip_flow};
+use super::{LegEntry, NodeLegs, report_event, to_sip_flow};
 use crate::failover::orphaned_legs;
 use crate::registrar::bindings::{self, PhoneConnection};
 
@@ -49,11 +48,9 @@ impl NodeLegs {
     }
 
     fn invite_returned(&self, call: &CallRow, leg: LegId) {
-        let new = || LegEntry::new(call.id, call.address, false, Offer::default()).into();
-        let mut legs = self.shared.legs.legs.lock();
-        legs.entry(leg).or_insert_with(new);
-        drop(legs);
-        let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
+        let new = || LegEntry::new(call.id, call.address, false).into();
+        self.shared.legs.legs.lock().entry(leg).or_insert_with(new);
+        let (own, call) = (self.clone(), call.clone());
         // There may be a connection already that this node has made for an earlier call: it is used at once.
         let way = own.tcp_flow(&call, leg);
         task::spawn(async move {

@@ -93,8 +93,7 @@ pub(super) fn watch_reinvite(shared: &Arc<Shared>, leg: LegId) {
 
 /// True if no party responds. They may still be talking through a partitioned node, so their dialogs are kept.
 fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
-    let call = shared.legs.call_of(leg)?;
-    let legs = shared.state.read().calls.get(&call)?.legs.clone();
+    let legs = shared.with_call(leg, |_, call| Some(call.legs.clone()))?;
     let is_unreachable = legs.iter().filter(|row| row.is_live()).all(|row| {
         let sip = shared.legs.sip_leg(row.id);
         sip.is_some_and(|sip| sip.is_reinvite_unanswered())
@@ -104,18 +103,15 @@ fn is_call_unreachable(shared: &Shared, leg: LegId) -> Option<bool> {
 
 /// Gives up the dialog of a leg, and redials its phone. `None` if the leg is not eligible.
 pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> {
-    let call = shared.legs.call_of(leg)?;
-    let (epoch, is_external) = {
-        let state = shared.state.read();
-        let call = state.calls.get(&call)?;
+    let (epoch, is_external) = shared.with_call(leg, |state, call| {
         let row = call
             .leg(leg)
             .filter(|row| row.is_recovering() || state.can_recover_leg(call, row))?;
-        (
+        Some((
             call.epoch.saturating_add(row.epochs),
             row.external.is_some(),
-        )
-    };
+        ))
+    })?;
     if is_external {
         // A redial over a trunk would need a channel and a bill of its own.
         report_event(shared, leg, LegEvent::DialogLost);

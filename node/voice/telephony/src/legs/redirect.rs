@@ -29,13 +29,7 @@ pub(super) fn redirect_numbers(
 
 /// A number that somebody has dialled with keys at the far end of a leg, as the site writes it.
 pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> String {
-    let call = shared.legs.call_of(leg);
-    let site = {
-        let state = shared.state.read();
-        let row = call.and_then(|call| state.calls.get(&call));
-        row.and_then(|row| state.site(&row.tenant)).map(Arc::clone)
-    };
-    let Some(site) = site else {
+    let Some(site) = shared.site_of(leg) else {
         return text;
     };
     let dialled = Subscriber::without_context(text);
@@ -57,21 +51,18 @@ fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) ->
 /// The numbers that URIs from the far end of a leg stand for; an URI that leads elsewhere stands
 /// for none.
 pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
-    let Some(call) = shared.legs.call_of(leg) else {
-        return Vec::new();
-    };
-    let (site, places) = {
-        let state = shared.state.read();
-        let row = state.calls.get(&call);
-        let site = row.and_then(|row| state.site(&row.tenant)).map(Arc::clone);
-        let party = row.and_then(|row| Some((row, state.party_at(row, row.leg(leg)?))));
-        let phone = party.and_then(|(row, party)| Some((row.tenant.clone(), party.extension?)));
+    let found = shared.with_call(leg, |state, call| {
+        let site = Arc::clone(state.site(&call.tenant)?);
+        let extension = call
+            .leg(leg)
+            .and_then(|row| state.party_at(call, row).extension);
+        let phone = extension.map(|extension| (call.tenant.clone(), extension));
         let leads_here = |place: &&Uri| {
-            place.scheme == Scheme::Tel || is_server(&state, phone.as_ref(), &place.host)
+            place.scheme == Scheme::Tel || is_server(state, phone.as_ref(), &place.host)
         };
-        (site, places.iter().filter(leads_here).collect::<Vec<_>>())
-    };
-    let Some(site) = site else {
+        Some((site, places.iter().filter(leads_here).collect::<Vec<_>>()))
+    });
+    let Some((site, places)) = found else {
         return Vec::new();
     };
     let directory = shared.directories.for_site(&site);

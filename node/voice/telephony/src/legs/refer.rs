@@ -24,20 +24,17 @@ pub(super) fn on_refer(
     request: u32,
     (to, replaces): (&Uri, Option<&Replaces>),
 ) {
-    let call = shared.legs.call_of(leg);
-    let (is_known, may) = {
-        let state = shared.state.read();
-        let row = call.and_then(|call| state.calls.get(&call));
+    let found = shared.with_call(leg, |state, call| {
         // The old owner of the leg may have committed this request.
-        let told = row.and_then(|row| row.transfer_report_for(leg));
-        let is_known = told.is_some_and(|told| told.request == request);
-        let may = row.is_some_and(|row| {
-            let is_into_room = replaces.is_some() && state.can_transfer_seat(row, leg);
-            (is_into_room || state.can_transfer(row, leg))
-                && row.leg(leg).is_some_and(|leg| leg.external.is_none())
-        });
-        (is_known, may)
-    };
+        let is_known = call
+            .transfer_report_for(leg)
+            .is_some_and(|told| told.request == request);
+        let is_into_room = replaces.is_some() && state.can_transfer_seat(call, leg);
+        let may = (is_into_room || state.can_transfer(call, leg))
+            && call.leg(leg).is_some_and(|leg| leg.external.is_none());
+        Some((is_known, may))
+    });
+    let (is_known, may) = found.unwrap_or_default();
     let may_change = |entry: &mut LegEntry| entry.check_change_rate_limit(Instant::now());
     let refusal = match (is_known, may) {
         (true, _) => None,

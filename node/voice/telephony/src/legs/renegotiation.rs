@@ -157,8 +157,7 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
         entry.questioned = Some((Instant::now(), call_ids));
         // A far end that does not know yet where its leg has moved is told by another re-INVITE,
         // which asks the same.
-        let is_settled = entry.answered && !entry.ended && entry.moved_at.is_none();
-        let sip = entry.sip.clone().filter(|_| is_settled)?;
+        let sip = entry.sip.clone().filter(|_| entry.is_settled())?;
         Some((sip, entry.session.as_ref()?.current_sdp()?))
     });
     if let Some((sip, offer)) = asked.flatten() {
@@ -230,12 +229,11 @@ mod tests {
     use strowger_model::ids::CallId;
 
     use super::*;
-    use crate::audio::session::Offer;
 
     #[test]
     fn leg_has_a_few_changes_at_once_and_then_one_a_second() {
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let mut entry = LegEntry::new(CallId(1), address, true, Offer::default());
+        let mut entry = LegEntry::new(CallId(1), address, true);
         let start = Instant::now();
         let mut changes = |after_s: u64| {
             let now = start + Duration::from_secs(after_s);

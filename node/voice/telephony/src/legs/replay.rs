@@ -21,7 +21,7 @@ impl NodeLegs {
     /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
     /// have it.
     pub(super) fn replay(&self, play: (LegId, PlayToken), from: (RecordingId, u64)) {
-        let own = Self::new(Arc::clone(&self.shared));
+        let own = self.clone();
         task::spawn(async move { own.play_stretches(play, from).await });
     }
 

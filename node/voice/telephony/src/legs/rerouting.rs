@@ -41,11 +41,6 @@ const AGAIN: Duration = Duration::from_secs(5);
 /// A phone with neither signalling nor RTP for this long has lost its call.
 const RTP_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// True for an established leg whose far end knows where its sound goes.
-fn is_settled(entry: &LegEntry) -> bool {
-    entry.answered && !entry.ended && entry.moved_at.is_none()
-}
-
 impl LegTable {
     /// The selected legs whose messages leave from one of these addresses.
     fn by_way_of(&self, addresses: &[IpAddr], is_selected: fn(&LegEntry) -> bool) -> Vec<LegId> {
@@ -79,7 +74,7 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
             Vec::new()
         } else {
             withdraw_offers(&node, &lost);
-            shared.legs.by_way_of(&lost, is_settled)
+            shared.legs.by_way_of(&lost, LegEntry::is_settled)
         };
         for leg in attempts.due(legs.into_iter(), Instant::now(), (Duration::ZERO, AGAIN)) {
             task::spawn(lead_here(Arc::clone(&shared), leg));
@@ -95,12 +90,10 @@ fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
         !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none()
     };
     for leg in shared.legs.by_way_of(lost, rings) {
-        let is_offer = shared.legs.call_of(leg).is_some_and(|call| {
-            let state = shared.state.read();
-            let row = state.calls.get(&call).and_then(|call| call.leg(leg));
-            row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
+        let is_offer = shared.with_call(leg, |_, call| {
+            Some(matches!(call.leg(leg)?.role, LegRole::Agent(_)))
         });
-        if is_offer {
+        if is_offer == Some(true) {
             node.end(leg, Cause::FAILURE);
             report_event(shared, leg, ended(Cause::FAILURE));
         }
@@ -122,7 +115,7 @@ async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
             .session
             .as_ref()?
             .current_sdp()
-            .filter(|_| is_settled(entry))
+            .filter(|_| entry.is_settled())
     };
     let offer = shared.legs.with_entry(leg, offer)??;
     debug!(%leg, "local address lost; moving the leg to another address");
@@ -165,7 +158,8 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     Some(())
 }
 
-async fn packets_received(shared: &Arc<Shared>, leg: LegId) -> Option<u64> {
+/// `None` if the leg has ended or the engine is overloaded. The query blocks, so it runs on another thread.
+pub(super) async fn packets_received(shared: &Arc<Shared>, leg: LegId) -> Option<u64> {
     let shared = Arc::clone(shared);
     let stats = task::spawn_blocking(move || shared.engine.stats(leg_key(leg)));
     Some(stats.await.ok()?.ok()?.packets_received)

@@ -132,8 +132,7 @@ impl NodeLegs {
             Err(ResumeError::Occupied) => false,
             Err(ResumeError::Unusable(why)) => {
                 warn!(code = "SW0302", %leg, %why, "cannot resume leg from its checkpoint");
-                let entry = LegEntry::new(call.id, call.address, false, Offer::default());
-                self.shared.legs.insert(leg, entry);
+                self.shared.legs.insert_placeholder(call, leg);
                 report_event(&self.shared, leg, ended(Cause::FAILURE));
                 true
             }
@@ -179,8 +178,7 @@ impl NodeLegs {
             if row.want == DesiredLegState::Alert {
                 self.invite(call, leg);
             } else {
-                let entry = LegEntry::new(call.id, call.address, false, Offer::default());
-                shared.legs.insert(leg, entry);
+                shared.legs.insert_placeholder(call, leg);
                 report_event(shared, leg, ended(Cause::CANCELLED));
             }
             return true;
@@ -256,8 +254,7 @@ impl NodeLegs {
         let incoming = row.target.is_none() && !was_redialled;
         // Above every epoch under which an earlier owner has signalled for the leg.
         let epoch = call.epoch.saturating_add(row.epochs);
-        let entry = LegEntry::new(call.id, face, incoming, Offer::default());
-        let mut entry = Box::new(entry);
+        let mut entry = Box::new(LegEntry::new(call.id, face, incoming));
         entry.sip_call_id.clone_from(&row.sip_call_id);
         if let Some(endpoint) = shared.endpoint() {
             endpoint.correlate(
@@ -366,10 +363,8 @@ impl NodeLegs {
     /// The far end of a leg, as row and checkpoint describe it. A missing ACK matters only for a
     /// caller who has proved nothing: we answer again, and the ACK comes again.
     fn far_end(&self, call: &CallRow, row: &LegRow, checkpoint: &Checkpoint) -> FarEnd {
-        let (host, is_kept) = match checkpoint {
-            Checkpoint::Invite(kept) => (kept.flow.remote.ip(), true),
-            Checkpoint::Dialog(dialog) => (dialog.flow.remote.ip(), false),
-        };
+        let host = checkpoint.flow().remote.ip();
+        let is_kept = matches!(checkpoint, Checkpoint::Invite(_));
         let state = self.shared.state.read();
         let mut far = match (&row.target, state.site(&call.tenant)) {
             (Some(target), _) => FarEnd::for_callee(row.transport_role(), target, host),

@@ -6,14 +6,13 @@
 //! fetch the card. So the INVITE waits a moment. It does not wait for a word from the screen: a screen that is closed or
 //! slow must not hold up a caller.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_model::call::{CallRow, LegRole};
 use strowger_model::ids::LegId;
 use strowger_supervisor::task;
 
-use super::{LegEntry, NodeLegs, Offer};
+use super::NodeLegs;
 
 /// How long the card is ahead of the INVITE. Another node learns of a commit within 50 ms.
 const CARD_AHEAD: Duration = Duration::from_millis(150);
@@ -35,9 +34,8 @@ impl NodeLegs {
 
     /// Sends the INVITE when the screen has had its time.
     pub(super) fn invite_after_screen_pop(&self, call: &CallRow, leg: LegId) {
-        let entry = LegEntry::new(call.id, call.address, false, Offer::default());
-        self.shared.legs.insert(leg, entry);
-        let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
+        self.shared.legs.insert_placeholder(call, leg);
+        let (own, call) = (self.clone(), call.clone());
         task::spawn(async move {
             tokio::time::sleep(CARD_AHEAD).await;
             if own.is_invite_pending(&call, leg) {

@@ -2,7 +2,6 @@
 //! Many of them also listen, at the address in their Contact. So this node connects to them before it sends
 //! the INVITE. If that fails, the caller knows soon.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_model::call::{CallRow, Cause, Transport};
@@ -11,7 +10,7 @@ use strowger_sip::transport::{Flow, Protocol};
 use strowger_supervisor::task;
 use tracing::debug;
 
-use super::{LegEntry, NodeLegs, Offer, ended, report_event};
+use super::{LegEntry, NodeLegs, ended, report_event};
 
 /// A phone that listens has taken the connection by then. Firewalls do not refuse one, they say nothing.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(1);
@@ -23,11 +22,9 @@ impl NodeLegs {
         let Some(flow) = self.listener_flow(call, leg) else {
             return self.send_invite(call, leg);
         };
-        let new = || LegEntry::new(call.id, call.address, false, Offer::default()).into();
-        let mut legs = self.shared.legs.legs.lock();
-        legs.entry(leg).or_insert_with(new);
-        drop(legs);
-        let (own, call) = (Self::new(Arc::clone(&self.shared)), call.clone());
+        let new = || LegEntry::new(call.id, call.address, false).into();
+        self.shared.legs.legs.lock().entry(leg).or_insert_with(new);
+        let (own, call) = (self.clone(), call.clone());
         task::spawn(async move {
             let is_connected = own.try_connect(&flow).await;
             if !own.is_invite_pending(&call, leg) {

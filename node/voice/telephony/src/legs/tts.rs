@@ -7,17 +7,15 @@ use strowger_audio::speech::tts::caller::TtsRenderer;
 use strowger_media::{Clip, PlayToken, Repeat};
 use strowger_model::ids::LegId;
 use strowger_model::ivr::text::SpokenText;
-use strowger_model::site::Site;
 use strowger_supervisor::task;
 
-use super::super::Shared;
 use super::{LegEntry, NodeLegs};
 use crate::audio::playback::{self, leg_key};
 
 impl NodeLegs {
     /// Plays a text as soon as all of it is there.
     pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
-        let own = Self::new(Arc::clone(&self.shared));
+        let own = self.clone();
         task::spawn(async move { own.speak_whole(play, &text).await });
     }
 
@@ -26,7 +24,7 @@ impl NodeLegs {
             speech: &self.shared.speech,
             sounds: &self.shared.sounds,
             voices: &self.shared.voices,
-            site: site_of(&self.shared, leg),
+            site: self.shared.site_of(leg).unwrap_or_default(),
         };
         let clip = voice.render(text).await;
         self.play_clip((leg, token), clip);
@@ -48,12 +46,4 @@ impl NodeLegs {
             playback::report_played(shared, call, leg, audio);
         }
     }
-}
-
-fn site_of(shared: &Shared, leg: LegId) -> Arc<Site> {
-    let call = shared.legs.call_of(leg);
-    let state = shared.state.read();
-    let call = call.and_then(|call| state.calls.get(&call));
-    let site = call.and_then(|call| state.site(&call.tenant));
-    site.cloned().unwrap_or_default()
 }

@@ -2,32 +2,25 @@
 
 use std::net::IpAddr;
 
+use smart_default::SmartDefault;
 use strowger_model::call::Transport;
 use strowger_sip::transport::{Ports, Protocol};
 
 /// The SIP ports of the node file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct SipPorts {
+    #[default(5_060)]
     pub udp: u16,
+    #[default(5_060)]
     pub tcp: u16,
+    #[default(5_061)]
     pub tls: u16,
+    #[default(5_080)]
     pub ws: u16,
+    #[default(5_443)]
     pub wss: u16,
     /// True if WebSocket in the clear is served at every address, not only on loopback.
     pub ws_open: bool,
-}
-
-impl Default for SipPorts {
-    fn default() -> Self {
-        Self {
-            udp: 5_060,
-            tcp: 5_060,
-            tls: 5_061,
-            ws: 5_080,
-            wss: 5_443,
-            ws_open: false,
-        }
-    }
 }
 
 impl SipPorts {

@@ -39,6 +39,7 @@ use tracing::debug;
 use super::subscriptions::dialog_of;
 use crate::Shared;
 use crate::legs::{self, NodeLegs};
+use crate::registrar::bindings;
 
 /// Without a wake-up, look this often. A phone whose connection was lost is told then.
 const LOOK: Duration = Duration::from_secs(2);
@@ -439,8 +440,7 @@ fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
     let registered = {
         let state = shared.state.read();
         let key = (report.row.tenant.clone(), report.row.by.clone());
-        let row = state.registrations.get(&key);
-        let bindings = row.into_iter().flat_map(|row| &row.bindings);
+        let bindings = bindings::of_extension(&state, &key).iter();
         let target = &dialog.remote_target;
         let is_tcp = dialog.flow.protocol.is_reliable();
         let own = bindings.filter(|binding| {

@@ -98,7 +98,7 @@ fn renewed(
             && now.remote.ip() == flow.remote.ip()
             && may_stand(state, binding)
     };
-    let back: Vec<&Binding> = bindings(state, phone).iter().filter(is_back).collect();
+    let back: Vec<&Binding> = of_extension(state, phone).iter().filter(is_back).collect();
     // Some phones name their new port as Contact, and so count as another phone.
     let same = back.iter().find(|binding| binding.contact == target.uri);
     let free = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
@@ -161,14 +161,14 @@ fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) ->
     place
 }
 
-fn bindings<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
+pub(crate) fn of_extension<'a>(state: &'a State, phone: &(TenantId, Extension)) -> &'a [Binding] {
     let row = state.registrations.get(phone);
     row.map_or(&[], |row| &row.bindings)
 }
 
 /// The bindings of the extension at the far end of a leg.
 pub(crate) fn of_leg<'a>(state: &'a State, call: &CallRow, leg: LegId) -> &'a [Binding] {
-    leg_extension(state, call, leg).map_or(&[], |phone| bindings(state, &phone))
+    leg_extension(state, call, leg).map_or(&[], |phone| of_extension(state, &phone))
 }
 
 /// True unless a failover has broken the flow of a binding.
@@ -207,7 +207,7 @@ fn binding_at<'a>(
     phone: &(TenantId, Extension),
     target: &LegTarget,
 ) -> Option<&'a Binding> {
-    let mut bindings = bindings(state, phone).iter();
+    let mut bindings = of_extension(state, phone).iter();
     bindings.find(|binding| binding.matches_target(target))
 }
 
@@ -243,10 +243,11 @@ pub fn flow_resolver(shared: &Shared, leg: LegId) -> Option<FlowResolver> {
 /// The Call-IDs under which the phone of a leg is registered, and others of its extension. A phone
 /// keeps its Call-ID until it restarts (RFC 3261 §10.2).
 pub fn call_ids(state: &State, call: CallId, leg: LegId) -> Vec<&str> {
-    let call = state.calls.get(&call);
-    let phone = call.and_then(|call| leg_extension(state, call, leg));
-    let row = phone.and_then(|phone| state.registrations.get(&phone));
-    let bindings = row.into_iter().flat_map(|row| &row.bindings);
+    let bindings = state
+        .calls
+        .get(&call)
+        .into_iter()
+        .flat_map(|call| of_leg(state, call, leg));
     bindings.map(|binding| binding.call_id.as_str()).collect()
 }
 
@@ -274,9 +275,8 @@ pub(crate) fn leg_extension(
 
 /// The connections an extension is registered over, the newest first.
 fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
-    let row = state.registrations.get(phone);
-    let bindings = row.into_iter().flat_map(|row| &row.bindings);
-    let mut flows: Vec<Flow> = bindings
+    let mut flows: Vec<Flow> = of_extension(state, phone)
+        .iter()
         .filter(|binding| binding.flow.transport != Transport::Udp)
         .map(|binding| legs::to_sip_flow(&binding.flow))
         .collect();

@@ -13,11 +13,12 @@ use parking_lot::Mutex;
 use strowger_model::ids::{Extension, TenantKey};
 use strowger_model::pbx::registration::Binding;
 use strowger_model::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::code;
 use strowger_state::State;
 use strowger_supervisor::task;
 
+use super::bindings;
 use crate::Shared;
 use crate::signalling::options;
 
@@ -111,8 +112,7 @@ impl DisplacedRegistrations {
     /// Finds phones that have refreshed a registration which was ended, and ends alarms that are old.
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
         self.0.lock().retain(|extension, ended| {
-            let row = state.registrations.get(extension);
-            let mut phones = row.into_iter().flat_map(|row| &row.bindings);
+            let mut phones = bindings::of_extension(state, extension).iter();
             let is_back = phones.any(|phone| {
                 let is_same = phone.call_id == ended.call_id && host(phone) == ended.phone;
                 is_same && phone.seen_at > ended.at
@@ -142,19 +142,7 @@ fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
     );
     let next =
         format!("if {extension} has no phone at {by}, its password is compromised: change it");
-    let severity = Severity::Warning;
-    conditions.raise(
-        code::PHONE_PUSHED_OUT,
-        extension.as_str(),
-        severity,
-        what,
-        next,
-    );
-}
-
-pub(crate) fn extension_bindings(state: &State, extension: &TenantKey<Extension>) -> Vec<Binding> {
-    let row = state.registrations.get(extension);
-    row.map(|row| row.bindings.clone()).unwrap_or_default()
+    conditions.warning(code::PHONE_PUSHED_OUT, extension.as_str(), what, next);
 }
 
 /// Compares the phones of an extension `before` and `after` a REGISTER that was committed `at` this time. If it has ended

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_platform::rate_limit::{Buckets, source_of};
 use tracing::warn;
 
@@ -16,28 +17,20 @@ use crate::limits;
 use crate::security::failed_logins::increment_bucket;
 
 /// Challenges without an answer.
+#[derive(Default)]
 pub struct IgnoredChallenges {
     hasher: RandomState,
     counts: Mutex<Counts>,
 }
 
+#[derive(SmartDefault)]
 struct Counts {
     /// By source and extension.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::UNANSWERED_FORGOTTEN_AFTER))]
     phones: Buckets<u64>,
     /// Lines in the log, by source.
+    #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY))]
     lines: Buckets<IpAddr>,
-}
-
-impl Default for IgnoredChallenges {
-    fn default() -> Self {
-        Self {
-            hasher: RandomState::new(),
-            counts: Mutex::new(Counts {
-                phones: Buckets::new(limits::GUESSERS_MAX, limits::UNANSWERED_FORGOTTEN_AFTER),
-                lines: Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY),
-            }),
-        }
-    }
 }
 
 impl IgnoredChallenges {

@@ -18,7 +18,6 @@ use strowger_platform::egress::is_internal;
 use strowger_platform::fault::{code, printable};
 use strowger_state::State;
 
-use crate::Shared;
 use crate::security::auth::has_own_login;
 
 /// Phones that are remembered. Further ones are only refused.
@@ -223,11 +222,6 @@ fn tell(conditions: &NodeAlarms, phones: &BTreeMap<Phone, Tried>) {
     };
     let next = "correct the extension on the phone, or add it to the site file";
     conditions.warning(code::ACCOUNT_UNKNOWN, "", what, next);
-}
-
-/// Learns where phones are, and ends alarms whose cause is over.
-pub fn update_alarms(shared: &Shared, state: &State) {
-    shared.unknown.update_alarms(&shared.conditions, state);
 }
 
 #[cfg(test)]

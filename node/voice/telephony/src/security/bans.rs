@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::beat;
 use strowger_model::command::Command;
@@ -29,41 +30,31 @@ const TELL: Duration = Duration::from_millis(500);
 /// How long a command may take. A source that goes on is noticed again.
 const PROPOSE: Duration = Duration::from_secs(1);
 
+#[derive(Default)]
 pub struct BanTracker {
     hasher: RandomState,
     watched: Mutex<Watched>,
 }
 
+#[derive(SmartDefault)]
 struct Watched {
     /// Wrong passwords by source.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     guesses: Buckets<IpAddr>,
     /// The same by source and account.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     pairs: Buckets<u64>,
     /// Sources and accounts with a wrong password within the last hour.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_COUNTED_AGAIN))]
     tried: Buckets<u64>,
     /// How many accounts were tried, by source.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_FORGIVEN_AFTER))]
     accounts: Buckets<IpAddr>,
     /// Requests without a password by source, since one from there had the right one.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::SCAN_FORGIVEN_AFTER))]
     scans: Buckets<IpAddr>,
     /// Sources that did too much, and are not told yet.
     found: BTreeMap<(IpAddr, Option<String>, BanReason), Suspect>,
-}
-
-impl Default for BanTracker {
-    fn default() -> Self {
-        let (most, every) = (limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER);
-        Self {
-            hasher: RandomState::new(),
-            watched: Mutex::new(Watched {
-                guesses: Buckets::new(most, every),
-                pairs: Buckets::new(most, every),
-                tried: Buckets::new(most, limits::ACCOUNT_COUNTED_AGAIN),
-                accounts: Buckets::new(most, limits::ACCOUNT_FORGIVEN_AFTER),
-                scans: Buckets::new(most, limits::SCAN_FORGIVEN_AFTER),
-                found: BTreeMap::new(),
-            }),
-        }
-    }
 }
 
 impl BanTracker {

@@ -304,15 +304,23 @@ fn take(
     })
 }
 
+/// Lowers a count, and removes it at zero so that the table does not grow.
+pub(super) fn release<K: Eq + std::hash::Hash>(
+    counts: &mut HashMap<K, usize>,
+    key: &K,
+    amount: usize,
+) {
+    if let Some(count) = counts.get_mut(key) {
+        *count -= amount;
+        if *count == 0 {
+            counts.remove(key);
+        }
+    }
+}
+
 impl Drop for RtpPortPermit {
     fn drop(&mut self) {
-        let mut taken = self.taken.lock();
-        if let Some(own) = taken.get_mut(&self.extension) {
-            *own -= self.pairs;
-            if *own == 0 {
-                taken.remove(&self.extension);
-            }
-        }
+        release(&mut self.taken.lock(), &self.extension, self.pairs);
     }
 }
 
@@ -330,12 +338,7 @@ impl Drop for UnackedPermit {
     fn drop(&mut self) {
         let mut calls = self.calls.lock();
         for device in &self.devices {
-            if let Some(live) = calls.get_mut(device) {
-                *live -= 1;
-                if *live == 0 {
-                    calls.remove(device);
-                }
-            }
+            release(&mut calls, device, 1);
         }
     }
 }

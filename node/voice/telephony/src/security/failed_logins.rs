@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use smart_default::SmartDefault;
 use strowger_model::command::{Command, FailedLogins};
 use strowger_model::limits::FAILED_LOGINS_TOLD;
 use strowger_platform::rate_limit::{Buckets, source_of};
@@ -38,43 +39,30 @@ pub struct SipLoginAttempt<'a> {
     pub is_at_home: bool,
 }
 
+#[derive(Default)]
 pub struct SipLoginThrottle {
     failed: AtomicU64,
     hasher: RandomState,
     guesses: Mutex<Guesses>,
 }
 
+#[derive(SmartDefault)]
 struct Guesses {
     /// Wrong passwords by source and account. Accounts are stored as hashes only, since any sender
     /// can invent names.
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     pairs: Buckets<u64>,
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     sources: Buckets<IpAddr>,
+    #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     accounts: Buckets<u64>,
     /// Lines in the log, by source.
+    #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY))]
     lines: Buckets<IpAddr>,
     /// Failed logins not reported yet, by source.
     untold: HashMap<IpAddr, FailedLogins>,
     /// Failed logins for which `untold` had no room.
     others: u64,
-}
-
-impl Default for SipLoginThrottle {
-    fn default() -> Self {
-        let most = limits::GUESSERS_MAX;
-        let every = limits::GUESS_FORGIVEN_AFTER;
-        Self {
-            failed: AtomicU64::new(0),
-            hasher: RandomState::new(),
-            guesses: Mutex::new(Guesses {
-                pairs: Buckets::new(most, every),
-                sources: Buckets::new(most, every),
-                accounts: Buckets::new(most, every),
-                lines: Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY),
-                untold: HashMap::new(),
-                others: 0,
-            }),
-        }
-    }
 }
 
 impl SipLoginThrottle {

@@ -18,6 +18,7 @@ use strowger_model::call::Cause;
 use strowger_model::limits::STRANGER_CALLS_PER_SOURCE;
 use strowger_platform::rate_limit::{Buckets, source_of};
 
+use super::extension_limits::release;
 use crate::limits;
 
 macro_rules! causes {
@@ -228,19 +229,8 @@ impl GuestLimits {
 impl Drop for GuestPermit {
     fn drop(&mut self) {
         let mut calls = self.calls.lock();
-        let Calls {
-            by_source,
-            by_address,
-            ..
-        } = &mut *calls;
-        for (table, key) in [(by_source, self.source), (by_address, self.address)] {
-            if let Some(live) = table.get_mut(&key) {
-                *live -= 1;
-                if *live == 0 {
-                    table.remove(&key);
-                }
-            }
-        }
+        release(&mut calls.by_source, &self.source, 1);
+        release(&mut calls.by_address, &self.address, 1);
     }
 }
 

@@ -10,6 +10,7 @@ use strowger_sip::message::{Request, Uri};
 use strowger_state::State;
 
 use super::auth::alternate_users;
+use crate::registrar::bindings;
 
 /// True if a request from `remote` comes from a phone of the house, and not over the trunk whose network that is.
 ///
@@ -57,10 +58,7 @@ fn is_at(
     };
     let device = spec.contact.as_deref().and_then(Uri::parse);
     let device = device.and_then(|device| device.socket_address());
-    let row = state
-        .registrations
-        .get(&(site.tenant.clone(), extension.clone()));
-    let phones = row.into_iter().flat_map(|row| &row.bindings);
+    let phones = bindings::of_extension(state, &(site.tenant.clone(), extension.clone())).iter();
     let mut all = phones.map(|phone| phone.flow.remote).chain(device);
     all.any(|at| {
         let is_host = at.ip().to_canonical() == remote.ip();

@@ -7,6 +7,7 @@
 
 use std::net::IpAddr;
 
+use smart_default::SmartDefault;
 use strowger_dialplan::numbering::{self, Subscriber};
 use strowger_model::time::TimeMs;
 use strowger_platform::alarms::wall;
@@ -24,16 +25,10 @@ const VALID_MS: u64 = 60_000;
 const LETTERS: usize = 16;
 
 /// Makes proofs, and knows them again. They are right at the node that has sent them, until its process ends.
+#[derive(SmartDefault)]
 pub struct RoutabilityKey {
+    #[default(rand::random())]
     key: [u8; 32],
-}
-
-impl Default for RoutabilityKey {
-    fn default() -> Self {
-        Self {
-            key: rand::random(),
-        }
-    }
 }
 
 impl RoutabilityKey {

@@ -65,6 +65,12 @@ const MESSAGE_TOO_LONG: Cause = Cause {
     q850: 95,
 };
 
+/// The commit has failed unexpectedly (Q.850: temporary failure).
+const INTERNAL_ERROR: Cause = Cause {
+    status: 500,
+    q850: 41,
+};
+
 /// True for a new call that is refused before anything is done for it, because so many others wait for their
 /// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
 /// gets the caller.
@@ -336,8 +342,7 @@ fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cau
     if cause == Cause::NOT_SECURE {
         return turn_away(shared, invite, GuestRejection::InClear, cause);
     }
-    let response = invite.response(cause.status);
-    let response = refusal(response, cause.status, Some(cause.q850));
+    let response = refusal(&invite, cause);
     warn_and_refuse(shared, invite, response, &why);
 }
 
@@ -673,23 +678,23 @@ async fn commit(
                 let (conditions, state) = (&shared.conditions, shared.state.read());
                 shared.lost_callers.record_call(conditions, &state, number);
             }
-            refuse(invite, cause.status, Some(cause.q850));
+            refuse(invite, cause);
         }
         Ok(Reply::Refused(Rejection::Stale)) => leave_to_new_holder(&shared, invite, told),
         Ok(other) => {
             debug!(?other, "call not admitted");
-            refuse(invite, 503, Some(41));
+            refuse(invite, Cause::FAILURE);
         }
         Err(CommandError::Unknown(request)) => {
-            let response = refusal(invite.response(503), 503, Some(41));
+            let response = refusal(&invite, Cause::FAILURE);
             let refusal_known = invite.reject(&response);
             withdraw(&shared, request, refusal_known, admitted.permit).await;
         }
         // This node has proposed so much since that the outcome is not stored any more.
-        Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, 503, Some(41)),
+        Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, Cause::FAILURE),
         Err(why) => {
             warn!(%why, "call admission failed");
-            refuse(invite, 500, Some(41));
+            refuse(invite, INTERNAL_ERROR);
         }
     }
 }
@@ -727,11 +732,7 @@ fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause
     if why == GuestRejection::TooManyCalls {
         rejections::on_guest_limit(shared, invite.flow().remote.ip());
     }
-    let response = refusal(
-        invite.response(cause.status),
-        cause.status,
-        Some(cause.q850),
-    );
+    let response = refusal(&invite, cause);
     invite.reject_without_retransmit(&response);
 }
 
@@ -744,8 +745,7 @@ fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause
 /// cancelled: the new holder would not know that, and ring.
 fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
     if invite.is_cancelled() {
-        let cause = Cause::CANCELLED;
-        return refuse(invite, cause.status, Some(cause.q850));
+        return refuse(invite, Cause::CANCELLED);
     }
     let flow = invite.flow();
     let may_leave = is_repeated(&invite);
@@ -753,43 +753,40 @@ fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
     if is_passed_on || (may_leave && !told) {
         invite.discard();
     } else {
-        refuse(invite, 503, Some(41));
+        refuse(invite, Cause::FAILURE);
     }
 }
 
-fn refuse(invite: IncomingInvite, status: u16, q850: Option<u16>) {
-    let response = refusal(invite.response(status), status, q850);
+fn refuse(invite: IncomingInvite, cause: Cause) {
+    let response = refusal(&invite, cause);
     invite.reject(&response);
 }
 
-/// Adds the cause, and for 503 when to try again.
-fn refusal(mut response: Response, status: u16, q850: Option<u16>) -> Response {
-    let is = |cause: Cause| status == cause.status && q850 == Some(cause.q850);
-    // Phones display the reason phrase.
-    if is(Cause::CALLS_OUT) {
-        response.reason = "Too many calls over trunks".to_owned();
-    } else if is(Cause::CROWDED) {
-        response.reason = "Too many calls at once".to_owned();
-    } else if is(Cause::QUEUED) {
-        response.reason = "Too many calls in queues".to_owned();
-    } else if is(Cause::NOTHING_THERE) {
-        response.reason = "No call to pick up there".to_owned();
-    } else if is(Cause::UNENCRYPTED) {
-        response.reason = "The sound has to be encrypted".to_owned();
-    } else if is(Cause::NOT_SECURE) {
-        response.reason = auth::NOT_SECURE.to_owned();
-    } else if is(Cause::LIMIT) {
-        response.reason = "No calls outside are left".to_owned();
-    } else if is(Cause::NUMBER_CLOSED) {
-        response.reason = "This number is closed".to_owned();
-    } else if is(Cause::HOURS_CLOSED) {
-        response.reason = "No calls outside at this time".to_owned();
+/// The response for a cause, with a Reason header, and Retry-After for 503.
+fn refusal(invite: &IncomingInvite, cause: Cause) -> Response {
+    let mut response = invite.response(cause.status);
+    if let Some(phrase) = reason_phrase(cause) {
+        response.reason = phrase.to_owned();
     }
-    if let Some(cause) = q850 {
-        response = response.with_header(HeaderName::Reason, ReasonValue::q850(cause));
-    }
-    if status == 503 {
+    response = response.with_header(HeaderName::Reason, ReasonValue::q850(cause.q850));
+    if cause.status == 503 {
         response = response.with_header(HeaderName::RetryAfter, retry_after());
     }
     response
+}
+
+/// Phones display the reason phrase.
+fn reason_phrase(cause: Cause) -> Option<&'static str> {
+    Some(match cause {
+        Cause::CALLS_OUT => "Too many calls over trunks",
+        Cause::CROWDED => "Too many calls at once",
+        Cause::QUEUED => "Too many calls in queues",
+        Cause::NOTHING_THERE => "No call to pick up there",
+        Cause::UNENCRYPTED => "The sound has to be encrypted",
+        Cause::NOT_SECURE => auth::NOT_SECURE,
+        Cause::LIMIT => "No calls outside are left",
+        Cause::NUMBER_CLOSED => "This number is closed",
+        Cause::HOURS_CLOSED => "No calls outside at this time",
+        _ => return None,
+    })
 }

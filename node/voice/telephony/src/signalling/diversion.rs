@@ -14,11 +14,11 @@ use crate::Shared;
 pub fn headers(
     shared: &Shared,
     call: &CallRow,
-    leg: Option<&LegRow>,
+    leg: &LegRow,
     to: &Uri,
     host: &str,
 ) -> Vec<(HeaderName, String)> {
-    let diverted = leg.map(|leg| {
+    let diverted = {
         let state = shared.state.read();
         let mut diverted = state.diversions(call, leg);
         let site = state.site(&call.tenant);
@@ -30,8 +30,8 @@ pub fn headers(
             }
         }
         diverted
-    });
-    written(&diverted.unwrap_or_default(), to, host)
+    };
+    written(&diverted, to, host)
 }
 
 fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName, String)> {

@@ -34,17 +34,16 @@ pub fn on_info(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Byt
 
 /// The legs that a leg talks with.
 pub fn peers(shared: &Shared, leg: LegId) -> Vec<LegId> {
-    let Some(call) = shared.legs.call_of(leg) else {
-        return Vec::new();
-    };
-    let state = shared.state.read();
-    // In a conference room keys are for nobody.
-    let row = state.calls.get(&call).filter(|row| row.room().is_none());
-    // A party that is asked about a transfer counts as well.
-    let peers = row
-        .into_iter()
-        .flat_map(|row| row.peers(leg).chain(row.consult_peer(leg)));
-    peers.map(|peer| peer.id).collect()
+    let peers = shared.with_call(leg, |_, call| {
+        // In a conference room keys are for nobody.
+        if call.room().is_some() {
+            return None;
+        }
+        // A party that is asked about a transfer counts as well.
+        let peers = call.peers(leg).chain(call.consult_peer(leg));
+        Some(peers.map(|peer| peer.id).collect())
+    });
+    peers.unwrap_or_default()
 }
 
 pub fn dtmf_body(press: DtmfPress) -> String {

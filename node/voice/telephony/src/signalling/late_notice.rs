@@ -129,20 +129,13 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
     if quiet || !matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
         return false;
     }
-    let Some(call) = shared.legs.call_of(leg) else {
-        return false;
-    };
-    let state = shared.state.read();
-    let row = state.calls.get(&call);
-    let own = row.and_then(|row| Some((row, row.leg(leg)?.transport_role())));
-    own.is_some_and(|(row, role)| match role {
-        LegRole::Agent(agent) => {
-            row.agent.as_ref() != Some(agent) && !row.is_auto_answer_redial(leg)
-        }
-        LegRole::Caller | LegRole::Extension(_) | LegRole::Trunk(..) | LegRole::Supervisor(_) => {
-            false
-        }
-    })
+    let is_late = shared.with_call(leg, |_, call| {
+        let LegRole::Agent(agent) = call.leg(leg)?.transport_role() else {
+            return None;
+        };
+        Some(call.agent.as_ref() != Some(agent) && !call.is_auto_answer_redial(leg))
+    });
+    is_late == Some(true)
 }
 
 /// Plays the notice and then ends the leg. False when it cannot be played.

@@ -12,7 +12,7 @@ use strowger_sip::transport::{Flow, connection_error};
 
 use crate::Shared;
 use crate::legs::{NodeLegs, route_set};
-use crate::trunk::routing::{loose_route, outbound_proxy};
+use crate::trunk::routing::{loose_route, outbound_proxy_of};
 
 /// SIP retransmits the request twice within this time.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -24,9 +24,7 @@ pub(crate) async fn probe_all(
     targets: &[(IpAddr, LegTarget)],
     trunk: Option<&TenantKey<TrunkName>>,
 ) -> u16 {
-    let proxy = trunk.and_then(|(tenant, name)| {
-        outbound_proxy(shared.state.read().site(tenant)?.trunks.get(name)?)
-    });
+    let proxy = trunk.and_then(|trunk| outbound_proxy_of(shared, trunk));
     let mut asking = tokio::task::JoinSet::new();
     let legs = NodeLegs::new(Arc::clone(shared));
     for (address, target) in targets {

@@ -270,11 +270,7 @@ impl InviteRoute {
         from: IpAddr,
         draw: u64,
     ) -> Self {
-        let proxy = shared
-            .state
-            .read()
-            .site(&trunk.0)
-            .and_then(|site| routing::outbound_proxy(site.trunks.get(&trunk.1)?));
+        let proxy = routing::outbound_proxy_of(shared, trunk);
         if let Some(proxy) = &proxy {
             self.flows = flows_to(shared, proxy, (from, Some(trunk)), draw);
             self.route = vec![routing::loose_route(proxy)];

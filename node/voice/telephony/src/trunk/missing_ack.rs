@@ -18,11 +18,10 @@ use strowger_model::ids::{LegId, TenantKey, TrunkName};
 use strowger_model::limits::ACK_LATE_MS;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity, wall};
+use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::fault::code;
 use strowger_sip::limits::ACK_HURRIED;
 use strowger_sip::transport::{Flow, Protocol};
-use strowger_state::State;
 
 use super::carrier;
 use crate::Shared;
@@ -89,14 +88,7 @@ impl MissingAckMonitor {
             );
             let next = "if the carrier's calls drop after 5 s, check routing and NAT; otherwise filter \
              packets that spoof the carrier's address at the router";
-            let severity = Severity::Warning;
-            conditions.raise(
-                code::TRUNK_UNACKNOWLEDGED,
-                name.as_str(),
-                severity,
-                what,
-                next,
-            );
+            conditions.warning(code::TRUNK_UNACKNOWLEDGED, name.as_str(), what, next);
         }
     }
 
@@ -159,18 +151,12 @@ pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
 /// Our answer to a caller has had no ACK. One to a change of the session says nothing about the caller.
 pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
     let contact = shared.legs.with_entry(leg, |entry| entry.far.contact);
-    let call = shared.legs.call_of(leg);
-    let Some(call) = call.filter(|_| contact == Some(ReturnRoutability::Answered)) else {
-        return;
-    };
-    let trunk = {
-        let state = shared.state.read();
-        let call = state.calls.get(&call);
-        call.and_then(|call| State::trunk_of(call, call.leg(leg)?))
-    };
-    if let Some(trunk) = trunk {
-        let conditions = &shared.conditions;
-        shared.unacknowledged.note(conditions, trunk, wall());
+    if contact == Some(ReturnRoutability::Answered)
+        && let Some(trunk) = shared.trunk_of(leg)
+    {
+        shared
+            .unacknowledged
+            .note(&shared.conditions, trunk, wall());
     }
 }
 

@@ -131,11 +131,7 @@ impl Line {
     fn settings(&self) -> Option<Settings> {
         let (shared, (tenant, trunk)) = (&self.shared, &self.plan.trunk);
         let bound = shared.endpoint()?.bound_addresses();
-        let proxy = shared
-            .state
-            .read()
-            .site(tenant)
-            .and_then(|site| routing::outbound_proxy(site.trunks.get(trunk)?));
+        let proxy = routing::outbound_proxy_of(shared, &self.plan.trunk);
         let hop = proxy.as_ref().or(self.registrar.as_ref());
         let hop = hop.filter(|_| shared.state.read().has_several_networks());
         let origin = (self.plan.address, Some(&self.plan.trunk));

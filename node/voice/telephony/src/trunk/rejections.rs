@@ -18,7 +18,7 @@ use strowger_model::limits::STRANGER_CALLS_PER_SOURCE;
 use strowger_model::site::EncryptionPolicy;
 use strowger_model::time::TimeMs;
 use strowger_model::trunk::is_carrier_rejection;
-use strowger_platform::alarms::{NodeAlarms, Severity, wall};
+use strowger_platform::alarms::{NodeAlarms, wall};
 use strowger_platform::fault::code;
 use strowger_sip::leg::LegEvent;
 use strowger_sip::transport::UNDELIVERED;
@@ -29,7 +29,7 @@ use crate::Shared;
 use crate::audio::session::Offer;
 use crate::audio::srtp_policy::is_encrypted_only;
 use crate::limits;
-use crate::registrar::{bindings, unknown_extension};
+use crate::registrar::bindings;
 
 /// How often alarms are compared with the state.
 const LOOK: Duration = Duration::from_secs(5);
@@ -119,8 +119,7 @@ impl Rejections {
             }
             None => "have the peer present a client certificate, or set shows_certificate = false",
         };
-        let (key, severity) = (key_of(&server), Severity::Critical);
-        conditions.raise(code::TRUNK_CERTIFICATE, key, severity, what, next);
+        conditions.critical(code::TRUNK_CERTIFICATE, key_of(&server), what, next);
         self.0.lock().unproved.insert(server, now);
     }
 
@@ -143,8 +142,7 @@ impl Rejections {
         };
         let what = format!("phone {name} cannot {cannot}: it requires SRTP");
         let next = "set the phone to TLS and its extension to secure = \"wanted\", or make SRTP optional on the phone";
-        let severity = Severity::Warning;
-        conditions.raise(code::CLEAR_REFUSED, name, severity, what, next);
+        conditions.warning(code::CLEAR_REFUSED, name, what, next);
         let before = noted.phones.get(&phone).map(|before| before.way);
         let way = before.filter(|before| *before == Way::From).unwrap_or(way);
         noted.phones.insert(phone, Strict { at: now, way });
@@ -217,9 +215,7 @@ fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
     let site = state.site(&phone.0);
     let spec = site.and_then(|site| site.extensions.get(&phone.1));
     let is_off = spec.is_none_or(|spec| spec.secure == EncryptionPolicy::Off);
-    let row = state.registrations.get(phone);
-    let mut bindings = row.into_iter().flat_map(|row| &row.bindings);
-    bindings.any(|binding| {
+    bindings::of_extension(state, phone).iter().any(|binding| {
         let flow = &binding.flow;
         flow.remote.ip().to_canonical() == *host && (is_off || !flow.transport.is_secure())
     })
@@ -228,16 +224,10 @@ fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
 /// Tells operators of a phone that has refused our offer of sound in the clear. False if the far end of the leg is
 /// no registered phone.
 pub fn report_srtp_required(shared: &Shared, leg: LegId) -> bool {
-    let Some(id) = shared.legs.call_of(leg) else {
-        return false;
-    };
-    let (phone, now) = {
-        let state = shared.state.read();
-        let call = state.calls.get(&id);
-        let phone = call.and_then(|call| phone_at(&state, call, leg));
-        (phone, state.meta.now)
-    };
-    let Some(phone) = phone else {
+    let found = shared.with_call(leg, |state, call| {
+        Some((phone_at(state, call, leg)?, state.meta.now))
+    });
+    let Some((phone, now)) = found else {
         return false;
     };
     let conditions = &shared.conditions;
@@ -331,7 +321,7 @@ pub async fn run(shared: Arc<Shared>) {
         phones_gone.update_alarms(conditions, &state, (shared.ports, leads), now);
         shared.no_account.update_alarms(conditions, &state, wall());
         shared.pushed_out.update_alarms(conditions, &state, now);
-        unknown_extension::update_alarms(&shared, &state);
+        shared.unknown.update_alarms(conditions, &state);
     }
 }
 

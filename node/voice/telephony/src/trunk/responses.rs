@@ -28,15 +28,7 @@ pub(crate) fn on_leg_event(shared: &Shared, leg: LegId, event: &SipEvent) -> Opt
     ) {
         return None;
     }
-    let call = shared.legs.call_of(leg)?;
-    let known = shared
-        .state
-        .read()
-        .calls
-        .get(&call)?
-        .auto_dialling()?
-        .progress
-        .clone();
+    let known = shared.with_call(leg, |_, call| Some(call.auto_dialling()?.progress.clone()))?;
     let response = match event {
         _ if known.leg != leg => return None,
         SipEvent::Ringing | SipEvent::Progress { status: 180, .. }

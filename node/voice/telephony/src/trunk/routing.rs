@@ -19,6 +19,13 @@ pub fn outbound_proxy(trunk: &TrunkSpec) -> Option<Uri> {
     Uri::parse(trunk.outbound_proxy.as_deref()?)
 }
 
+pub(crate) fn outbound_proxy_of(
+    shared: &Shared,
+    (tenant, name): &TenantKey<TrunkName>,
+) -> Option<Uri> {
+    outbound_proxy(shared.state.read().site(tenant)?.trunks.get(name)?)
+}
+
 /// The Route value for a proxy (RFC 3261 §8.1.2).
 pub fn loose_route(proxy: &Uri) -> String {
     match proxy.param("lr") {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use strowger_model::ids::{TenantKey, TrunkName};
 use strowger_model::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::{code, printable};
 use strowger_state::State;
 
@@ -60,8 +60,7 @@ impl UnknownDids {
         let next = format!(
             "if the DID is yours, add a [[number]] with number = \"{dialled}\" and a target to the site file"
         );
-        let severity = Severity::Warning;
-        conditions.raise(code::NUMBER_LACKING, key_of(&number), severity, what, next);
+        conditions.warning(code::NUMBER_LACKING, key_of(&number), what, next);
     }
 
     pub fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use strowger_model::ids::Extension;
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
-use strowger_platform::alarms::{NodeAlarms, Severity};
+use strowger_platform::alarms::NodeAlarms;
 use strowger_platform::fault::{code, printable};
 use strowger_state::State;
 
@@ -93,8 +93,7 @@ impl UnknownSources {
         );
         let next =
             "if it belongs to a carrier, add it to the trunk's `sources` and apply the site file";
-        let severity = Severity::Warning;
-        conditions.raise(code::CALLER_NO_ACCOUNT, "", severity, what, next);
+        conditions.warning(code::CALLER_NO_ACCOUNT, "", what, next);
     }
 }
 
