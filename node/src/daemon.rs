@@ -266,8 +266,7 @@ pub fn run(config: NodeConfig) -> Result<(), OperatorError> {
 async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
     let mut signals = Signals::listen()?;
     descriptors::raise_limit()?;
-    let hangups = signal(SignalKind::hangup())
-        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
+    let hangups = signal(SignalKind::hangup()).map_err(start_error)?;
     strowger_supervisor::spawn_consumer(
         "log-rotation",
         &(),
@@ -301,14 +300,11 @@ async fn run_to_end(config: NodeConfig) -> Result<(), OperatorError> {
         () = node.shutdown() => {}
         () = signals.told() => tracing::warn!("shutdown forced"),
     }
-    match removed {
-        None => Ok(()),
-        Some(why) => Err(OperatorError::from_error(
-            code::START,
-            &why,
-            "check the log",
-        )),
-    }
+    removed.map(start_error).map_or(Ok(()), Err)
+}
+
+fn start_error(error: impl std::fmt::Display) -> OperatorError {
+    OperatorError::from_error(code::START, &error, "check the log")
 }
 
 impl Node {
@@ -364,12 +360,7 @@ impl Node {
         (vault, state, wakes): (Arc<Vault>, SharedState, WakeHub),
     ) -> Result<Self, OperatorError> {
         if let Some(index) = state.read().diverged_at(NodeId(config.id)) {
-            let why = FenceReason::StateDiffers { index };
-            return Err(OperatorError::from_error(
-                code::START,
-                &why,
-                "check the log",
-            ));
+            return Err(start_error(FenceReason::StateDiffers { index }));
         }
         strowger_tools::demo::update_pid_file(&config.file);
         let blobs = Blobs::new(&config.data);
@@ -431,7 +422,7 @@ impl Node {
             archive: archive.clone(),
         })
         .await
-        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
+        .map_err(start_error)?;
         peers.set_recordings(Arc::clone(&telephony.shared().recordings));
         if let Some(endpoint) = telephony.shared().endpoint() {
             peers.set_signalling(endpoint.clone());
@@ -526,20 +517,12 @@ impl Node {
                 .map(|row| SocketAddr::new(row.address, config.listen.sip_udp).to_string())
                 .collect()
         };
-        let scheme = if config.listen.address.is_loopback() {
-            "http"
-        } else {
-            "https"
-        };
-        let (id, api) = (config.id, api_address(config));
+        let (id, api) = (config.id, api_url(config, config.listen.address));
         let incarnation = self.cluster.incarnation();
         tracing::info!(node = id, incarnation, version = crate::VERSION, "ready");
         // Under a service manager nobody may read standard output: ignore errors, the log has the
         // line too.
-        let line = format!(
-            "ready node={id} api={scheme}://{api} sip={}\n",
-            sip.join(",")
-        );
+        let line = format!("ready node={id} api={api} sip={}\n", sip.join(","));
         let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
         let _ = std::io::Write::flush(&mut std::io::stdout());
         systemd::notify_ready();
@@ -562,15 +545,7 @@ impl Node {
         let others = state.nodes.values().filter(|node| node.id.0 != config.id);
         let others = others.map(|node| node.address);
         let all = std::iter::once(Ipv4Addr::LOCALHOST.into()).chain(others);
-        let url = |address: IpAddr| {
-            let scheme = if address.is_loopback() {
-                "http"
-            } else {
-                "https"
-            };
-            format!("{scheme}://{}", SocketAddr::new(address, config.listen.api))
-        };
-        all.map(url).collect()
+        all.map(|address| api_url(config, address)).collect()
     }
 
     /// Keeps that status and the file with these URLs up to date, for ever.
@@ -673,12 +648,9 @@ async fn begin_office(
 ) -> Result<JoinHandle<()>, OperatorError> {
     let (served, address) = (Arc::clone(context), api_address(config));
     let listening = runtime.spawn(async move { api::serve(&served, address).await });
-    let api = listening
-        .await
-        .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?
-        .map_err(|error| {
-            OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api")
-        })?;
+    let api = listening.await.map_err(start_error)?.map_err(|error| {
+        OperatorError::from_error(code::BIND, &error, "free the port, or correct [listen] api")
+    })?;
     let _office = runtime.enter();
     start_jobs(context, config);
     Ok(api)
@@ -763,9 +735,7 @@ fn certificate(
         return Ok(None);
     }
     let made = Certificate::for_https(keyring, &[own, Ipv4Addr::LOCALHOST.into()]);
-    let made =
-        made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
-    Ok(Some(made))
+    made.map(Some).map_err(start_error)
 }
 
 /// The certificate for SIP over TLS, for all names under which phones know the exchange.
@@ -776,7 +746,7 @@ fn certificate_of_sip(
 ) -> Result<Arc<Certificate>, OperatorError> {
     let names = move || tls::certificate_names(&state.read());
     let made = Certificate::for_sip(keyring, names, config.tls.clone());
-    made.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))
+    made.map_err(start_error)
 }
 
 /// Closes the cluster part and the store, on a thread that may block. The log is synced when
@@ -814,9 +784,7 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
 async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
     let settings = cluster_config(config);
     let opening = task::spawn_blocking(move || Cluster::open(settings, machine));
-    let opened = opening.await;
-    let opened =
-        opened.map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))?;
+    let opened = opening.await.map_err(start_error)?;
     if let Err(error) = &opened {
         repair::report_failed_start(&cluster_config(config), error).await;
     }
@@ -854,6 +822,15 @@ fn sip(config: &NodeConfig, token_key: [u8; 32]) -> EndpointConfig {
     }
 }
 
+fn api_url(config: &NodeConfig, address: IpAddr) -> String {
+    let scheme = if address.is_loopback() {
+        "http"
+    } else {
+        "https"
+    };
+    format!("{scheme}://{}", SocketAddr::new(address, config.listen.api))
+}
+
 fn api_address(config: &NodeConfig) -> SocketAddr {
     SocketAddr::new(config.listen.address, config.listen.api)
 }
@@ -866,10 +843,7 @@ struct Signals {
 
 impl Signals {
     fn listen() -> Result<Self, OperatorError> {
-        let listen = |kind| {
-            signal(kind)
-                .map_err(|error| OperatorError::from_error(code::START, &error, "check the log"))
-        };
+        let listen = |kind| signal(kind).map_err(start_error);
         Ok(Self {
             terminate: listen(SignalKind::terminate())?,
             interrupt: listen(SignalKind::interrupt())?,

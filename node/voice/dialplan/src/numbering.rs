@@ -58,10 +58,7 @@ impl Subscriber {
         let is_phone = is_phone.is_some_and(|kind| kind.eq_ignore_ascii_case("phone"));
         if !within.is_empty() && !is_phone && !is_number(&text) {
             // Other names may contain a semicolon.
-            return text_of(user).map(|text| Self {
-                text,
-                in_context: None,
-            });
+            return text_of(user).map(Self::without_context);
         }
         // In a tel: URI the parameters are stored with the URI, not with the user part.
         let context = within.split(';').chain(uri.params.split(';'));

@@ -77,6 +77,11 @@ impl PromptSetError {
         let file = "rules";
         Self { file, line, what }
     }
+
+    fn of_words(line: usize, what: String) -> Self {
+        let file = "words";
+        Self { file, line, what }
+    }
 }
 
 /// Refuses a file `words` with very many words, or very long ones.
@@ -90,8 +95,7 @@ fn check_size(text: &str) -> Result<(), PromptSetError> {
         } else {
             continue;
         };
-        let file = "words";
-        return Err(PromptSetError { file, line, what });
+        return Err(PromptSetError::of_words(line, what));
     }
     Ok(())
 }
@@ -182,11 +186,10 @@ impl<'t> PromptSet<'t> {
         }
         let found = names.into_iter().map(|name| match self.words.get(name) {
             Some(text) => Ok((name, *text)),
-            None => Err(PromptSetError {
-                file: "words",
-                line: 1,
-                what: format!("the rules refer to the missing word `{name}`"),
-            }),
+            None => Err(PromptSetError::of_words(
+                1,
+                format!("the rules refer to the missing word `{name}`"),
+            )),
         });
         found.collect()
     }
@@ -203,13 +206,10 @@ impl<'t> PromptSet<'t> {
                 (Some(_), None) => continue,
                 // The stored pack could not tell it from a prompt that falls back to English.
                 (Some(_), Some(OMITTED)) => {
-                    return Err(PromptSetError {
-                        file: "words",
-                        line: 1,
-                        what: format!(
-                            "`{name}` cannot be omitted with `-`: give it a text, or remove its line"
-                        ),
-                    });
+                    let what = format!(
+                        "`{name}` cannot be omitted with `-`: give it a text, or remove its line"
+                    );
+                    return Err(PromptSetError::of_words(1, what));
                 }
                 _ => {}
             }
@@ -223,11 +223,7 @@ impl<'t> PromptSet<'t> {
             .collect();
         if !missing.is_empty() {
             let what = format!("the prompt pack lacks {}", missing.join(", "));
-            return Err(PromptSetError {
-                file: "words",
-                line: 1,
-                what,
-            });
+            return Err(PromptSetError::of_words(1, what));
         }
         self.told_apart(0..=110)?;
         let texts = names
