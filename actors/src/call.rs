@@ -59,7 +59,6 @@ pub enum CallMessage {
     /// The time is over in which the other leg of a bridge may end as well, so that one commit
     /// covers both.
     Lingered,
-    /// It is time to tell a waiting caller the position in the queue.
     Announce,
     /// The ports of a leg that is to be resumed may be free now.
     Resume,

@@ -29,9 +29,6 @@ pub struct CallRegistry {
 
 impl CallRegistry {
     /// A registry without calls.
-    ///
-    /// # Errors
-    /// When the supervisor cannot be started.
     pub async fn start(node: NodeId, context: CallContext) -> Result<Self, ractor::SpawnErr> {
         let restarts = Restarts::default();
         let counted = Arc::clone(&restarts);

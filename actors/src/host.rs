@@ -46,9 +46,6 @@ pub struct ActorHost {
 
 impl ActorHost {
     /// A host without actors; [`Self::run`] starts them.
-    ///
-    /// # Errors
-    /// When the supervisor cannot be started.
     pub async fn start(
         context: Arc<ActorContext>,
         calls: CallRegistry,

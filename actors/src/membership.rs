@@ -78,7 +78,6 @@ pub trait Membership: Send + Sync + 'static {
     fn fence(&self, index: u64);
 }
 
-/// Carries out the duties of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct ClusterJobs {
     pub node: NodeId,

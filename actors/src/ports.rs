@@ -289,7 +289,6 @@ pub trait Legs: Send + Sync + 'static {
     /// Handles a digit as if the far end of a leg had sent it.
     fn inject_dtmf(&self, _leg: LegId, _digit: DtmfDigit, _duration_ms: u32) {}
 
-    /// Looks something up for a caller of this tenant. The answer may be given up at any time.
     fn lookup(&self, _tenant: &TenantId, _question: &LookupRequest) -> LookupFuture {
         Box::pin(std::future::ready(MenuAnswer::Silence))
     }

@@ -63,9 +63,6 @@ impl Client {
     }
 
     /// Another client of the same nodes, which gives up on an answer after `timeout`. It is attached by itself.
-    ///
-    /// # Errors
-    /// As [`Client::new`].
     pub fn fork(&self, timeout: Duration) -> Result<Self, Failure> {
         Ok(Self {
             agent: agent(&self.access, timeout)?,
@@ -151,17 +148,11 @@ impl Client {
     }
 
     /// Reads a stored [`Request::target`].
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
         self.request("GET", path, None::<&()>)
     }
 
     /// Reads `path` from one node only.
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn get_from<T: DeserializeOwned>(&self, index: usize, path: &str) -> Result<T, Failure> {
         let endpoint = self.endpoint(index);
         match self.attempt(&endpoint, "GET", path, None, None) {
@@ -173,17 +164,11 @@ impl Client {
     }
 
     /// Sends a request without a body.
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn call<R: DeserializeOwned>(&self, request: Request<R>) -> Result<R, Failure> {
         self.send(request.cast(), &serde_json::json!({}))
     }
 
     /// Sends a request with its body.
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn send<R: DeserializeOwned, B: Serialize>(
         &self,
         request: Request<R, B>,
@@ -202,9 +187,6 @@ impl Client {
     }
 
     /// As [`Client::call`], and also returns the JSON, to print it with the fields that `R` lacks.
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn call_with_json<R: DeserializeOwned>(
         &self,
         request: Request<R>,
@@ -214,9 +196,6 @@ impl Client {
     }
 
     /// Decodes a response that was kept as JSON.
-    ///
-    /// # Errors
-    /// [`Failure::Garbled`].
     pub fn decode<R: DeserializeOwned>(&self, json: &Value) -> Result<R, Failure> {
         serde_json::from_value(json.clone()).map_err(|error| Failure::Garbled {
             url: self.endpoint(self.attached()).to_string(),
@@ -234,9 +213,6 @@ impl Client {
     }
 
     /// Like [`Client::download`], and returns the value of a response header.
-    ///
-    /// # Errors
-    /// As for [`Client::download`].
     pub fn download_with_header(
         &self,
         path: &str,
@@ -285,9 +261,6 @@ impl Client {
     }
 
     /// Posts a file as the raw request body.
-    ///
-    /// # Errors
-    /// As for [`Client::send`].
     pub fn upload(
         &self,
         request: Request<Value, ops::FileBody>,
@@ -297,9 +270,6 @@ impl Client {
     }
 
     /// Sends a stored request. GET and DELETE ignore the body.
-    ///
-    /// # Errors
-    /// Any [`Failure`] of a request.
     pub fn request<T: DeserializeOwned>(
         &self,
         method: &str,

@@ -112,9 +112,6 @@ pub struct Token(String);
 
 impl Token {
     /// Reads a token: one word of printable ASCII, because it becomes part of a header line.
-    ///
-    /// # Errors
-    /// The reason why it is none.
     pub fn parse(text: &str) -> Result<Self, String> {
         let token = text.trim();
         if token.is_empty() || !token.chars().all(|c| c.is_ascii_graphic()) {
@@ -155,9 +152,6 @@ pub struct Access {
 
 impl Access {
     /// Reads the files and URLs given by the options.
-    ///
-    /// # Errors
-    /// A refused URL, or an unusable token or CA file.
     pub fn read(
         urls: &[String],
         token_file: Option<&Path>,
@@ -194,26 +188,15 @@ impl Access {
     }
 
     /// TLS settings that trust only the cluster's CA.
-    ///
-    /// # Errors
-    /// When a CA certificate cannot be parsed.
     pub fn tls(&self) -> Result<Arc<rustls::ClientConfig>, Failure> {
         crate::tls::config(&self.roots).map_err(|error| Failure::secret("the CA file", error))
     }
 }
 
-/// Reads the file of a token.
-///
-/// # Errors
-/// The file cannot be read, or holds no token.
 pub fn read_token(path: &Path) -> Result<Token, Failure> {
     Token::parse(&read_small(path)?).map_err(|why| Failure::secret(path, why))
 }
 
-/// Reads the file of the CA certificates.
-///
-/// # Errors
-/// The file cannot be read, or holds no certificate.
 pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'static>>, Failure> {
     use rustls_pki_types::pem::PemObject;
     let text = read_small(path)?;
@@ -226,10 +209,6 @@ pub fn read_roots(path: &Path) -> Result<Vec<rustls_pki_types::CertificateDer<'s
     Ok(roots)
 }
 
-/// Reads a short text file.
-///
-/// # Errors
-/// The file cannot be read, or is too large.
 pub fn read_small(path: &Path) -> Result<String, Failure> {
     use std::io::Read;
     let file = std::fs::File::open(path).map_err(|error| Failure::secret(path, error))?;

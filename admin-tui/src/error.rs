@@ -128,7 +128,6 @@ impl Failure {
         }
     }
 
-    /// An output file that cannot be written.
     pub fn unwritten(file: &std::path::Path, why: impl ToString) -> Self {
         Self::Unwritten {
             what: file.display().to_string(),

@@ -189,9 +189,6 @@ pub fn default_nodes() -> Vec<String> {
 
 /// Stores what is needed to reach a cluster in the user's settings folder, readable only for the
 /// user. Returns the folder.
-///
-/// # Errors
-/// The folder cannot be written.
 pub fn save_login(
     urls: &[String],
     token: &Token,
@@ -237,9 +234,6 @@ pub fn login_ca_file(roots: &[CertificateDer<'static>]) -> Option<PathBuf> {
 }
 
 /// Deletes the credentials that [`save_login`] saved, if `used` is their token file.
-///
-/// # Errors
-/// A file cannot be deleted.
 pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
     let Some(folder) = own_folder().filter(|folder| used == Some(folder.join(TOKEN).as_path()))
     else {

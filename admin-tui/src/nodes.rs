@@ -38,9 +38,6 @@ fn remembered(client: &Client) -> Option<CachedNodes> {
 }
 
 /// Asks which nodes there are, adds those that are reached from here, and remembers them.
-///
-/// # Errors
-/// Any [`Failure`] of a request.
 pub fn discover(client: &Client) -> Result<(), Failure> {
     let found = find_reachable(client, limits::CONSOLE_TIMEOUT)?;
     client.add_nodes(found.clone());
@@ -79,9 +76,6 @@ pub fn update_login_ca(client: &Client) {
 
 /// The nodes of the cluster that the client knows, or that answer here within `timeout`: first the one that has named
 /// the others.
-///
-/// # Errors
-/// Any [`Failure`] of a request.
 pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failure> {
     // A screen that uses this client stays attached where it is.
     let client = client.fork(timeout)?;

@@ -232,9 +232,6 @@ enum Rows {
 
 impl Sheet {
     /// Begins a file of call records. The ending of its name says which kind it becomes.
-    ///
-    /// # Errors
-    /// Another ending, or a folder that cannot be written.
     pub fn create(
         path: &Path,
         separator: Option<Separator>,
@@ -244,9 +241,6 @@ impl Sheet {
     }
 
     /// The same for records with other columns.
-    ///
-    /// # Errors
-    /// As for [`Sheet::create`].
     pub fn with_layout(
         path: &Path,
         separator: Option<Separator>,
@@ -286,10 +280,6 @@ impl Sheet {
         })
     }
 
-    /// Adds a record.
-    ///
-    /// # Errors
-    /// A disk that takes nothing.
     pub fn add(&mut self, record: &Value) -> Result<(), Failure> {
         let cell = |column: &Column| {
             let value = record.get(&column.field).unwrap_or(&Value::Null);
@@ -310,9 +300,6 @@ impl Sheet {
     }
 
     /// Completes the file and gives it its name.
-    ///
-    /// # Errors
-    /// A disk that takes nothing.
     pub fn finish(mut self) -> Result<(), Failure> {
         let written = match &mut self.rows {
             Rows::Excel(excel) => excel.save(&self.part).map_err(|error| error.to_string()),

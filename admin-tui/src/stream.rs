@@ -41,18 +41,12 @@ pub enum StreamItem {
 
 impl EventStream {
     /// Connects and asks for the events after `from`, a cursor or `now`.
-    ///
-    /// # Errors
-    /// When there is no connection in time, or the node refuses.
     pub async fn open(access: &Access, endpoint: &Endpoint, from: &str) -> Result<Self, Failure> {
         let path = ops::events().param("from", from).to_string();
         Self::open_path(access, endpoint, &path).await
     }
 
     /// The same with a complete request target.
-    ///
-    /// # Errors
-    /// As [`EventStream::open`].
     pub async fn open_path(
         access: &Access,
         endpoint: &Endpoint,

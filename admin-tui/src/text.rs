@@ -204,9 +204,6 @@ pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
 }
 
 /// A length of time such as `90s`, `30m`, `2h` or `1d`, in seconds.
-///
-/// # Errors
-/// A text that shows the correct form.
 pub fn duration_s(text: &str) -> Result<u64, String> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
     let found = units.into_iter().find_map(|(unit, seconds)| {

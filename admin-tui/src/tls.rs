@@ -25,9 +25,6 @@ use crate::error::Failure;
 use crate::limits;
 
 /// Settings that trust only the nodes of the cluster with the CA certificates `roots`.
-///
-/// # Errors
-/// When a CA certificate cannot be parsed.
 pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, rustls::Error> {
     let mut store = RootCertStore::empty();
     for root in roots {
@@ -105,9 +102,6 @@ impl ServerCertVerifier for ClusterVerifier {
 
 /// The certificate of the CA that the node at `endpoint` presents. Nothing proves yet that it is
 /// the right one, so nothing is sent to the node.
-///
-/// # Errors
-/// Nobody answers, or not as a node does.
 pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
     presented(endpoint).map_err(|why| Failure::NoNode {
         tried: format!("{endpoint} {why}"),

@@ -31,9 +31,6 @@ pub(crate) struct JoinTokenRow {
 const KEPT_MS: u64 = 24 * 3_600_000;
 
 /// Applies `command`, adding its writes to `batch`.
-///
-/// # Errors
-/// [`StoreError`] when a row cannot be read.
 pub fn apply(
     store: &Store,
     group: GroupId,
@@ -74,9 +71,6 @@ pub fn apply(
 }
 
 /// True when a join token of this hash is known here, used or not.
-///
-/// # Errors
-/// [`StoreError`] when the row cannot be read.
 pub fn is_known_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<bool, StoreError> {
     Ok(store
         .read(Family::State, &token_key(group, hash))?
@@ -84,9 +78,6 @@ pub fn is_known_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<
 }
 
 /// True when `node` was removed from the cluster.
-///
-/// # Errors
-/// [`StoreError`] when the row cannot be read.
 pub fn is_removed(store: &Store, group: GroupId, node: NodeNumber) -> Result<bool, StoreError> {
     Ok(store
         .read(Family::State, &removed_key(group, node))?
@@ -95,9 +86,6 @@ pub fn is_removed(store: &Store, group: GroupId, node: NodeNumber) -> Result<boo
 
 /// Nodes that were admitted and are not in `members`, because they have never started. Each is
 /// named until its token is old enough to be deleted.
-///
-/// # Errors
-/// [`StoreError`] when a row cannot be read.
 pub fn pending_joins(
     store: &Store,
     group: GroupId,

@@ -113,9 +113,6 @@ pub(crate) fn last_seen(
 
 /// The reason why this node may not take part, if peers found in an earlier incarnation that it
 /// had lost data.
-///
-/// # Errors
-/// [`StoreError`] when the store cannot be read.
 pub fn stored_fence(store: &Store) -> Result<Option<FenceReason>, StoreError> {
     let marker = store.load(Family::Local, keys::FORGOT, "data loss marker")?;
     Ok(marker.map(|(incarnation, index)| FenceReason::Forgot { incarnation, index }))
@@ -139,9 +136,6 @@ impl Core {
 
     /// Compares the position that a node reports with the stored one, and stores the higher
     /// values. Waits for the disk.
-    ///
-    /// # Errors
-    /// A sentence when the stored position cannot be read or written; then there is no answer.
     pub fn answer_amnesia_check(
         self: &Arc<Self>,
         from: NodeNumber,
@@ -283,9 +277,6 @@ impl Core {
     }
 
     /// Decides whether this node answers `from` as a voter.
-    ///
-    /// # Errors
-    /// A sentence with the reason why not.
     pub fn check_participation(self: &Arc<Self>, from: NodeNumber) -> Result<(), String> {
         if !self.is_amnesia_checked() {
             return Err("no peer has checked this node yet".to_owned());

@@ -192,7 +192,6 @@ impl Core {
 }
 
 impl Cluster {
-    /// Why this node must not answer from its data.
     pub fn unavailable(&self) -> Option<Unavailable> {
         self.core.unavailable()
     }

@@ -101,7 +101,6 @@ impl Cluster {
     /// is opened and committed entries are applied again, so call it from a thread that may
     /// block.
     ///
-    /// # Errors
     /// [`OpenError`]: each reason has its own variant and code.
     pub fn open(config: ClusterConfig, machine: impl Machine) -> Result<Self, OpenError> {
         Self::open_boxed(config, Box::new(machine))
@@ -406,9 +405,6 @@ impl Cluster {
     }
 
     /// Removes `node` from the cluster for good.
-    ///
-    /// # Errors
-    /// [`MemberError`].
     pub async fn remove(&self, node: NodeNumber) -> Result<(), MemberError> {
         let core = self.core.clone();
         let removed = self.run(async move { core.remove(node).await }).await;
@@ -446,9 +442,6 @@ impl Cluster {
     /// old versions of rows noted with [`wipe_later`](strowger_port::Rows::wipe_later), all
     /// of the contact centre's state, and the log. Takes seconds to minutes. Returns false when it
     /// must be tried again later: a node or a backup still reads what is to go. One call at a time.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the disk refuses.
     pub async fn wipe(&self, upto: u64) -> Result<bool, StoreError> {
         let core = self.core.clone();
         let wiped = self.run(async move {
@@ -468,9 +461,6 @@ impl Cluster {
 
     /// True when rows that are to leave the disk were deleted after the last wipe. Reads the
     /// store, so call it from a thread that may block.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the store cannot be read.
     pub fn has_pending_wipe(&self) -> Result<bool, StoreError> {
         wipe::has_pending_wipe(&self.core.store)
     }
@@ -508,9 +498,6 @@ impl Cluster {
     }
 
     /// Queues a one-way message for the daemon of `node`; it may be lost.
-    ///
-    /// # Errors
-    /// [`CallError::QueueFull`], [`CallError::TooLarge`], [`CallError::Unknown`].
     pub fn send(&self, node: NodeNumber, body: Vec<u8>) -> Result<(), CallError> {
         let _on = self.owner.handle.enter();
         self.core.transport.send(node, body)

@@ -101,26 +101,17 @@ pub struct RowsFile(SnapshotWriter);
 
 impl RowsFile {
     /// Starts a file at `path`, which must not exist.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::create_new(path)?;
         Ok(Self(SnapshotWriter::from_file(path.to_owned(), file)))
     }
 
     /// Adds rows in their encoded form.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn add(&mut self, encoded: &[u8]) -> io::Result<()> {
         self.0.add(encoded)
     }
 
     /// Ends the file and syncs it.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn finish(self) -> io::Result<()> {
         self.0.finish().map(drop)
     }
@@ -139,9 +130,6 @@ impl RowsFile {
     }
 
     /// Gives rows to `each`, as [`RowsFile::read`] does, until it returns `true`. False if it never does.
-    ///
-    /// # Errors
-    /// As [`RowsFile::read`].
     pub fn any(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8]) -> bool) -> io::Result<bool> {
         let mut staged = SnapshotReader::open(path)?;
         while let Some(chunk) = staged.next()? {
@@ -185,9 +173,6 @@ pub struct RowsWriter {
 
 impl RowsWriter {
     /// Starts a file at `path`, which must not exist.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn create(path: &Path) -> io::Result<Self> {
         Ok(Self {
             file: RowsFile::create(path)?,
@@ -199,10 +184,6 @@ impl RowsWriter {
         })
     }
 
-    /// Adds a row.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) -> io::Result<()> {
         self.pending_bytes += key.len() + value.len();
         let chunk = self
@@ -220,9 +201,6 @@ impl RowsWriter {
     }
 
     /// Ends the file and syncs it.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn finish(mut self) -> io::Result<()> {
         self.flush()?;
         self.file.finish()

@@ -65,7 +65,6 @@ impl StoreError {
     }
 }
 
-/// Identity files are missing, damaged or could not be made.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentityError {

@@ -29,7 +29,6 @@ pub enum Liveness {
     },
 }
 
-/// The reason why a node is fenced off, that is, stopped voting and serving.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FenceReason {
     /// A stored value did not match its checksum.
@@ -146,6 +145,5 @@ pub struct ClusterStats {
     pub snapshots_begun: u64,
     /// Estimated distance of this node's clock from the leader's, in milliseconds.
     pub clock_offset_ms: i64,
-    /// How long the commands that this node proposed took to be committed.
     pub commits: CommitStats,
 }

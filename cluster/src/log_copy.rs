@@ -52,9 +52,6 @@ impl CopyPosition {
 impl Cluster {
     /// Reads from `first` towards `last`, which must be applied: at least one entry, and at most `bytes_max`. Returns
     /// them with the position reached, or `None` if this node's log lacks `first`. Blocks.
-    ///
-    /// # Errors
-    /// [`StoreError`] if an entry is corrupt.
     pub fn read_log(
         &self,
         first: u64,

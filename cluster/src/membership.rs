@@ -282,7 +282,6 @@ impl Core {
     }
 }
 
-/// On the leader: turns learners that have caught up into voters.
 pub async fn promote_learners(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(PROMOTION_PAUSE);
     while core.next_tick_even_if_fenced(&mut pause).await {

@@ -287,7 +287,6 @@ impl Core {
     }
 }
 
-/// Gathers waiting proposals and sends them, until the node closes.
 pub async fn run_batcher(core: Arc<Core>) {
     let _closing = Closing(&core.intake);
     let intake = &core.intake;

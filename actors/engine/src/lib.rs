@@ -68,9 +68,6 @@ impl DerefMut for Engine {
 }
 
 /// Imports a batch of leads outside the log, for a [preview](strowger_state::lead_preview).
-///
-/// # Errors
-/// Those of the import command.
 pub fn import_leads(
     state: &mut State,
     rows: &mut dyn Rows,

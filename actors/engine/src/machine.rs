@@ -892,7 +892,6 @@ impl Engine {
         }
     }
 
-    /// Carries out the command of a person or program, and notes it in the audit trail.
     fn given(&mut self, rows: &mut dyn Rows, given: AuthoredCommand) -> Reply {
         // A level is raised by nodes only: programs recognise that command by its first bytes.
         if matches!(*given.command, Command::Given(_) | Command::Raise { .. }) {

@@ -87,7 +87,6 @@ named_enum! {
     }
 }
 
-/// A SIP status and Q.850 cause that say why a leg is to end or has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
     /// SIP final status a caller is given, or that a called party gave; 200 for a

@@ -783,7 +783,6 @@ pub const BACKUPS_TOLD: usize = 32;
 /// some hundred.
 pub const RULE_STEPS_MAX: usize = 4_096;
 
-/// How deep such rules may call each other.
 pub const RULE_DEPTH_MAX: usize = 64;
 
 /// Words of one value: a number that needs more is not said, and of digits and letters the end is left out.

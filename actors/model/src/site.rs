@@ -287,7 +287,6 @@ pub enum AfterHoursAction {
     Told(Language),
 }
 
-/// Queue treatment: announcements, keys, and where waiting callers may go.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Treatment {
     /// Language of the announcements.
@@ -446,7 +445,6 @@ impl QueueSpec {
     }
 }
 
-/// From a given wait on, more agents may serve.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelaxStep {
     /// Wait after which it holds, ms.
@@ -714,7 +712,6 @@ pub struct Site {
     /// a fire brigade of its own.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergency_here: BTreeSet<String>,
-    /// Outcomes, scripts and other things for agents' screens.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub workplace: DesktopSpec,
     /// Tables of customers that the exchange copies by itself, by name.
@@ -744,7 +741,6 @@ pub struct Site {
     /// Addresses to which events are sent, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub webhooks: BTreeMap<WebhookName, WebhookSpec>,
-    /// How much of people outside is shown to whom.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub privacy: Privacy,
     /// Prices of calls outside, and the numbers that are closed.
@@ -753,7 +749,6 @@ pub struct Site {
     /// Fields of customers, and kinds of record.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records: RecordsSpec,
-    /// Values and segments of customers, and how each tier is served.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub standing: ProfileSpec,
 }

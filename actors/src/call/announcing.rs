@@ -7,7 +7,6 @@ use ractor::ActorRef;
 use super::{CallMessage, CallState};
 
 impl CallState {
-    /// How often the caller has asked for the marketing message.
     pub(super) fn advert_requests(&self) -> u32 {
         let state = self.context.state.read();
         let visit = state
@@ -32,7 +31,6 @@ impl CallState {
         }
     }
 
-    /// Tells the caller the present position and estimated wait.
     pub(super) fn announce(&mut self) {
         self.announcing = false;
         let state = self.context.state.read();

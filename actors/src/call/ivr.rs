@@ -113,7 +113,6 @@ impl CallState {
         }
     }
 
-    /// Looks something up for the caller, for no longer than the flow allows.
     fn look_up(&self, tenant: &TenantId, question: &LookupRequest, myself: &ActorRef<CallMessage>) {
         let answer = self.context.legs.lookup(tenant, question);
         self.await_answer(answer, question.timeout_ms, myself, std::convert::identity);

@@ -5,7 +5,6 @@ use strowger_model::recording::RecordedLegs;
 use super::CallState;
 
 impl CallState {
-    /// Records these far ends from now on, and no others.
     pub(super) fn set_recorded_legs(&mut self, tape: Option<RecordedLegs>) {
         let before = std::mem::replace(&mut self.observed.tape, tape);
         match (&self.observed.tape, before) {

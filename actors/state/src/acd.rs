@@ -57,7 +57,6 @@ impl State {
         (!is_possible).then_some("route")
     }
 
-    /// An agent's row, or the rejection for an unknown agent.
     pub fn known_agent(&self, key: &TenantKey<AgentId>) -> Result<&AgentRow, Rejection> {
         self.agents.get(key).ok_or_else(|| unknown_agent(key))
     }
@@ -80,7 +79,6 @@ impl State {
         self.callbacks.get(&self.calls.get(&id)?.callback?)
     }
 
-    /// The extension at which an agent is seated.
     pub fn agent_station(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<Extension>> {
         let extension = self.agents.get(key)?.extension.clone()?;
         Some((key.0.clone(), extension))

@@ -52,9 +52,6 @@ impl LeadPreview {
     }
 
     /// The result of a batch that follows the earlier ones.
-    ///
-    /// # Errors
-    /// Those of the import.
     pub fn preview_batch(
         &mut self,
         import: ImportLeads,

@@ -136,7 +136,6 @@ pub struct State {
     pub breakers: RowTable<BreakerRow>,
     /// Voicemail PINs that were set by phone.
     pub voicemail_pins: RowTable<strowger_model::voicemail::pin::VoicemailPinRow>,
-    /// How extensions use the trunks, for those that did.
     pub usage: RowTable<UsageRow>,
     /// Calls, minutes and money that were spent on calls outside, for those who have limits.
     pub spending: RowTable<SpendingRow>,
@@ -178,7 +177,6 @@ pub struct State {
     /// Campaigns that have tasks, or have had some.
     pub campaigns: RowTable<CampaignRow>,
     pub lead_lists: RowTable<strowger_model::outbound::list::LeadList>,
-    /// How far the duties have come that one node carries out for all.
     pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
     pub case_sums: RowTable<CaseSumRow>,

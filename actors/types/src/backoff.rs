@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-/// A delay that doubles with each retry, up to a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
     first: Duration,

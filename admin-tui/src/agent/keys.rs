@@ -222,7 +222,6 @@ pub static KEYS: &[AgentKeyBinding] = keys![
     'q' Quit ALWAYS Quit "";
 ];
 
-/// The keys that make sense now, by the stage and by what the exchange says.
 pub fn available_keys(desk: &Desk) -> impl Iterator<Item = &'static AgentKeyBinding> {
     let stage = DeskStage::from_desk(desk);
     let is_taken = move |command: &str| desk.can.iter().any(|one| one == command);

@@ -47,9 +47,6 @@ const REDRAW_MS: i64 = 200;
 const LAST_COMMAND: Duration = Duration::from_secs(1);
 
 /// Runs the screen until the agent or a signal ends it.
-///
-/// # Errors
-/// When there is no terminal, or it fails.
 pub fn run(client: Client) -> Result<(), Failure> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));

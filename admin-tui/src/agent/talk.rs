@@ -128,7 +128,6 @@ impl WrapUpEditor {
         }
     }
 
-    /// Puts case and next call on a desk, as they are here.
     pub fn apply_to(&self, desk: &mut Desk) {
         let has_any = self.case.is_some() || self.next.is_some();
         desk.draft = has_any.then(|| DeskDraft {

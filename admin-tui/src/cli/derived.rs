@@ -15,7 +15,6 @@ use super::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::Shape;
 
-/// A row of the table.
 #[derive(Debug)]
 struct DerivedVerb {
     family: &'static str,
@@ -29,7 +28,6 @@ struct DerivedVerb {
     after: Option<&'static str>,
 }
 
-/// How a response is printed.
 #[derive(Clone, Copy, Debug)]
 enum Print {
     /// As a list that takes `--find`, `--sort` and `--watch`.
@@ -40,7 +38,6 @@ enum Print {
     Line(&'static str),
     /// As its `count`, followed by this word.
     Count(&'static str),
-    /// By a function.
     With(fn(&Session, Value) -> Result<Exit, Failure>),
 }
 
@@ -117,7 +114,6 @@ impl DerivedVerb {
     }
 }
 
-/// A derived verb with its parsed arguments.
 #[derive(Debug)]
 pub struct Invocation {
     verb: &'static DerivedVerb,
@@ -126,7 +122,6 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    /// Sends the request and prints the response.
     pub fn run(&self, session: &Session) -> Result<Exit, Failure> {
         let (operation, path, body) = (self.verb.operation, &self.path, Some(&json!({})));
         let send = || {

@@ -376,9 +376,6 @@ impl ListDisplayArgs {
     }
 
     /// Refuses a column that the list does not have.
-    ///
-    /// # Errors
-    /// The columns that it has.
     pub fn check(&self, shape: &Shape) -> Result<(), Failure> {
         let Some((None, _)) = self.field(shape) else {
             return Ok(());

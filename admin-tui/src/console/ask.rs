@@ -115,7 +115,6 @@ impl PromptChoice {
     }
 }
 
-/// How far answers may differ from those of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PromptInputMode {
     /// Only those of the list.

@@ -13,7 +13,6 @@ pub struct FetchRequest {
     pub path: String,
 }
 
-/// How closely the screen follows some data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
     /// It changes all the time: it is asked for again and again, and after news at once.

@@ -10,7 +10,6 @@ use super::grid::{Grid, Sort};
 use super::keys::{ConsoleKeyAction, find_binding};
 use super::view::Pane;
 
-/// All that a list depends on, beside the data and the language.
 #[derive(Debug, PartialEq, Eq)]
 pub struct GridCacheKey {
     pub filter: String,

@@ -18,7 +18,6 @@ pub enum Verb {
     /// Moves agents to a team or queue.
     Move,
     Message,
-    /// Notes that somebody looks after an agent who has called for help.
     HelpSeen,
     Acknowledge,
     /// Lets a caller go first.
@@ -61,7 +60,6 @@ pub enum Verb {
     Mark,
     /// Calls a customer at the phone of a free agent.
     Dial,
-    /// Puts a caller who gave up among the callbacks.
     CallBack,
     /// Cancels a callback.
     Cancel,

@@ -94,9 +94,6 @@ pub struct ConsoleArgs {
 }
 
 /// Runs the console until the user or a signal ends it.
-///
-/// # Errors
-/// When there is no terminal, or it fails, or there is no such language.
 pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     let broken = |error: io::Error| Failure::terminal(error.to_string());
     if wanted.texts {
@@ -122,7 +119,6 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     ended
 }
 
-/// True if programs with windows can be started from here, and the user sees them.
 fn has_desktop() -> bool {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     if cfg!(target_os = "macos") {

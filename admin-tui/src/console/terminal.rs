@@ -26,9 +26,6 @@ pub struct Screen {
 
 impl Screen {
     /// Sets up the terminal. Without the mouse, the terminal itself marks and copies text.
-    ///
-    /// # Errors
-    /// When the terminal refuses raw mode.
     pub fn enter(with_mouse: bool) -> io::Result<Self> {
         HOOK.call_once(|| {
             let before = std::panic::take_hook();
@@ -51,19 +48,12 @@ impl Screen {
         Ok(Self { terminal })
     }
 
-    /// Rings the terminal bell.
-    ///
-    /// # Errors
-    /// When the terminal is gone.
     pub fn ring_bell(&mut self) -> io::Result<()> {
         execute!(io::stdout(), crossterm::style::Print('\x07'))
     }
 
     /// Puts a text on the clipboard of the machine at which the user sits (OSC 52). Some terminals do not permit
     /// that, and say nothing.
-    ///
-    /// # Errors
-    /// When the terminal is gone.
     pub fn copy_to_clipboard(&mut self, text: &str) -> io::Result<()> {
         execute!(io::stdout(), CopyToClipboard::to_clipboard_from(text))
     }

@@ -62,9 +62,6 @@ pub struct Translations {
 
 impl Translations {
     /// Reads a translation: TOML with the English text as key. An old key applies unless its current key is present.
-    ///
-    /// # Errors
-    /// The mistake in the file.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut texts: BTreeMap<String, String> =
             toml::from_str(text).map_err(|error| error.to_string())?;
@@ -125,9 +122,6 @@ impl Default for Languages {
 impl Languages {
     /// Begins with the language that the user asks for: `en`, the short name of another one, or a file with
     /// a translation. Without a wish, with that of the environment.
-    ///
-    /// # Errors
-    /// [`Failure::Usage`] if there is no such language, or its file cannot be read.
     pub fn load(wanted: Option<&str>) -> Result<Self, Failure> {
         let mut languages = Self::default();
         match wanted {

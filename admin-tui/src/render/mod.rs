@@ -72,9 +72,6 @@ pub fn failure(output: Output, failure: &Failure) -> String {
 }
 
 /// Writes to stdout. It is no error if the reader has ended (`| head`).
-///
-/// # Errors
-/// When stdout cannot be written, for example because the disk is full.
 pub fn print(text: &str) -> io::Result<()> {
     match write_stdout(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),

@@ -57,7 +57,6 @@ pub struct LeaseResponse {
     pub stamp_ms: Option<u64>,
 }
 
-/// Everything this node knows about leases, both its own and those it granted.
 pub struct Leases {
     state: Mutex<State>,
 }

@@ -72,7 +72,6 @@ pub struct JoinedNode {
 
 /// Joins the cluster of `token` with the node number that the token gives; see [`join_as`].
 ///
-/// # Errors
 /// [`JoinError`]: each reason has its own variant.
 pub fn join(data_dir: &Path, token: &str, address: SocketAddr) -> Result<Identity, JoinError> {
     join_as(data_dir, token, None, address).map(|joined| joined.identity)

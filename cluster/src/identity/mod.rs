@@ -92,11 +92,6 @@ const VERSION: u8 = 2;
 pub const POSTCARD_VERSION: u8 = 1;
 
 impl Identity {
-    /// Reads the identity under `data_dir`.
-    ///
-    /// # Errors
-    /// [`IdentityError::Missing`] when there is none, [`IdentityError::Damaged`] when it
-    /// cannot be understood.
     pub fn load(data_dir: &Path) -> Result<Self, IdentityError> {
         let damaged = |why: String| IdentityError::Damaged {
             path: file(data_dir),
@@ -156,10 +151,6 @@ fn file(data_dir: &Path) -> PathBuf {
 
 /// How many incarnations the node in `data_dir` has had, according to a file beside its identity.
 /// If the store knows of fewer, it is an old copy or was lost.
-///
-/// # Errors
-/// [`IdentityError::File`] when the file cannot be read, [`IdentityError::Damaged`] when it
-/// contains no number.
 pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
     let path = data_dir.join(FILE).join(INCARNATIONS);
     match fs::read_to_string(&path) {
@@ -173,9 +164,6 @@ pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
 }
 
 /// Writes down that an incarnation has begun, and syncs it.
-///
-/// # Errors
-/// [`IdentityError::File`] when it cannot be written.
 pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<(), IdentityError> {
     let dir = data_dir.join(FILE);
     let path = dir.join(INCARNATIONS);
@@ -213,9 +201,6 @@ pub fn init(
 }
 
 /// Reads the identity file under `data_dir` without decoding it. Returns its version byte and its body.
-///
-/// # Errors
-/// [`IdentityError`] if the file is missing or does not match its checksum.
 pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
     let path = file(data_dir);
     let bytes = match fs::read(&path) {
@@ -240,9 +225,6 @@ pub fn read_encoded(data_dir: &Path) -> Result<(u8, Vec<u8>), IdentityError> {
 }
 
 /// The identity of the first node of a new cluster. Nothing is written.
-///
-/// # Errors
-/// [`IdentityError`] when the name or number cannot be used.
 pub fn new(
     name: &str,
     node: NodeNumber,
@@ -338,9 +320,6 @@ impl Identity {
 
     /// A certificate and its PKCS #8 key, DER, for serving TLS at these addresses and host names to
     /// clients that compare names and dates. `valid` is in seconds since 1970. Nothing is stored.
-    ///
-    /// # Errors
-    /// [`IdentityError::Certificate`] when it cannot be made.
     pub fn issue_server_certificate(
         &self,
         names: &[String],

@@ -93,9 +93,6 @@ impl<'a> JournalView<'a> {
     }
 
     /// Confirms that all reads so far were complete.
-    ///
-    /// # Errors
-    /// That of the last failed read.
     pub fn check(&self) -> Result<(), StoreError> {
         self.failure.take().map_or(Ok(()), Err)
     }

@@ -175,9 +175,6 @@ impl WatchIdentity {
 
 /// Binds the TCP side of the cluster port. The standard library sets `SO_REUSEADDR` and
 /// close-on-exec, so a child process never keeps a dead node's port open.
-///
-/// # Errors
-/// [`OpenError::Bind`].
 pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
     let bound = std::net::TcpListener::bind(address).and_then(|listener| {
         listener.set_nonblocking(true)?;
@@ -187,9 +184,6 @@ pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
 }
 
 /// Starts the thread of the watch, which runs until `stop`.
-///
-/// # Errors
-/// [`OpenError`] when the system gives no thread.
 pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| OpenError::Agreement(error.to_string()))?;

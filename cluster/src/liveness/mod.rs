@@ -50,7 +50,6 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Starts without any knowledge; changes are sent to `events`.
     pub fn new(events: broadcast::Sender<ClusterEvent>) -> Self {
         Self {
             known: Mutex::default(),
@@ -157,7 +156,6 @@ impl Peers {
         );
     }
 
-    /// The lease of `node` has run out, so the node may not act any more.
     pub fn mark_lease_expired(&self, node: NodeNumber) {
         let liveness = Liveness::Dead {
             incarnation: self.incarnation(node),

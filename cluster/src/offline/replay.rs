@@ -39,9 +39,6 @@ pub enum AsOf {
 
 impl Replay {
     /// Creates an empty store in `directory`.
-    ///
-    /// # Errors
-    /// The directory is not writable.
     pub fn scratch(directory: &Path, machine: Box<dyn Machine>) -> Result<Self, String> {
         let store = Store::open(directory).map_err(|error| error.to_string())?;
         Ok(Self::on(StoredRows::new(store, GroupId::FIRST), machine))
@@ -61,9 +58,6 @@ impl Replay {
     }
 
     /// Stores the result of [`crate::copy::CopiedRows::encoded`].
-    ///
-    /// # Errors
-    /// The rows cannot be decoded or written.
     pub fn add_rows(&mut self, encoded: &[u8]) -> Result<(), String> {
         let chunk: Chunk = decode("rows", encoded).map_err(|error| error.to_string())?;
         let (store, mut batch) = (self.stored.store(), WriteBatch::default());
@@ -110,9 +104,6 @@ impl Replay {
     }
 
     /// Stores the pending writes.
-    ///
-    /// # Errors
-    /// The disk's.
     pub fn commit(&mut self) -> Result<(), String> {
         let mut batch = WriteBatch::default();
         self.overlay.drain_into(&mut batch);
@@ -131,9 +122,6 @@ impl Replay {
     }
 
     /// Visits every row of these tables.
-    ///
-    /// # Errors
-    /// A row is corrupt, or `visit` fails.
     pub fn for_each(
         &self,
         as_of: AsOf,

@@ -131,9 +131,6 @@ impl Operation {
 impl LogStore {
     /// Opens the log of `group` and starts its thread, which ends when the last handle
     /// is dropped. `syncs` counts synced writes.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the log cannot be read.
     pub fn open(
         store: Arc<Store>,
         group: GroupId,

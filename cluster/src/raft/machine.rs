@@ -122,10 +122,6 @@ pub struct Applier {
 impl Applier {
     /// Resumes an interrupted installation, restores `machine` from the rows and starts the
     /// thread. The thread ends when the last handle is dropped.
-    ///
-    /// # Errors
-    /// [`StoreError`] when rows cannot be read; [`StoreError::File`] when an interrupted
-    /// installation cannot be resumed.
     pub fn start(
         store: Arc<Store>,
         group: GroupId,
@@ -173,9 +169,6 @@ impl Applier {
     }
 
     /// Fixes a view of the rows of all entries that are applied, and reads their position.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the rows cannot be written, or the position cannot be read.
     pub async fn view(&self) -> Result<(SnapshotMeta, PinnedView), StoreError> {
         let written = self.ask(Ask::Write).await;
         written.map_err(|_| StoreError::Closed)??;

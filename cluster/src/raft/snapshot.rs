@@ -51,9 +51,6 @@ type Ask = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
 
 impl PinnedView {
     /// Fixes a view of the present rows and reads their position.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the position cannot be read.
     pub async fn take(
         store: Arc<Store>,
         group: GroupId,
@@ -67,9 +64,6 @@ impl PinnedView {
     }
 
     /// The next rows; `None` at the end.
-    ///
-    /// # Errors
-    /// [`StoreError`] when they cannot be read.
     pub async fn next(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
         self.asks.send(tell).await.map_err(|_| StoreError::Closed)?;
@@ -77,9 +71,6 @@ impl PinnedView {
     }
 
     /// Like [`PinnedView::next`], for a thread that may block.
-    ///
-    /// # Errors
-    /// [`StoreError`] when they cannot be read.
     pub fn next_blocking(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
         self.asks
@@ -197,9 +188,6 @@ pub const STAGED_FILE: &str = "snapshot.received";
 
 impl SnapshotWriter {
     /// Starts a new file in `dir`, replacing an older one.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn start(dir: &Path) -> io::Result<Self> {
         let path = dir.join(STAGED_FILE);
         let file = File::create(&path)?;
@@ -215,9 +203,6 @@ impl SnapshotWriter {
     }
 
     /// Adds one encoded chunk.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn add(&mut self, chunk: &[u8]) -> io::Result<()> {
         let length = u32::try_from(chunk.len()).map_err(io::Error::other)?;
         self.file.write_all(&length.to_be_bytes())?;
@@ -227,9 +212,6 @@ impl SnapshotWriter {
     }
 
     /// Ends the file and syncs it.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn finish(mut self) -> io::Result<PathBuf> {
         self.file.write_all(&0u32.to_be_bytes())?;
         self.file.write_all(self.hasher.finalize().as_bytes())?;
@@ -254,10 +236,6 @@ fn damaged() -> io::Error {
 }
 
 impl SnapshotReader {
-    /// Opens the file at `path`.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn open(path: &Path) -> io::Result<Self> {
         Ok(Self {
             file: BufReader::new(File::open(path)?),
@@ -276,9 +254,6 @@ impl SnapshotReader {
     }
 
     /// The same without decoding the chunk.
-    ///
-    /// # Errors
-    /// As [`Staged::next`].
     pub fn next_encoded(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut length = [0; 4];
         self.file.read_exact(&mut length)?;
@@ -302,9 +277,6 @@ impl SnapshotReader {
     }
 
     /// Reads the whole file only to check it.
-    ///
-    /// # Errors
-    /// As [`Staged::next`].
     pub fn verify(path: &Path) -> io::Result<()> {
         let mut staged = Self::open(path)?;
         while staged.next()?.is_some() {}

@@ -84,9 +84,6 @@ pub struct Repair<'a> {
 
 impl Repair<'_> {
     /// Repairs the node, or resumes an interrupted repair. Blocks on the disk, so it needs a runtime of its own.
-    ///
-    /// # Errors
-    /// [`RepairError`].
     pub async fn run(&self, config: &ClusterConfig) -> Result<Progress, RepairError> {
         let result = async {
             let _lock = take_over(&config.data_dir).await?;

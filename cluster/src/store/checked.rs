@@ -28,9 +28,6 @@ impl Checksummer {
 }
 
 /// Removes and compares the checksum of `sealed`.
-///
-/// # Errors
-/// [`StoreError::Corrupt`] when the checksum does not match.
 pub fn verify_checksum(
     family: Family,
     key: &[u8],

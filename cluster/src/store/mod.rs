@@ -91,17 +91,11 @@ pub struct Store {
 
 impl Store {
     /// Opens or creates the store at `path`.
-    ///
-    /// # Errors
-    /// [`StoreError::Engine`] when RocksDB refuses.
     pub fn open(path: &Path) -> Result<Arc<Self>, StoreError> {
         Self::open_with(path, limits::STORE_FILES_MAX)
     }
 
     /// The same, with another limit for files kept open for reading.
-    ///
-    /// # Errors
-    /// As [`Store::open`].
     pub fn open_with(path: &Path, files_max: i32) -> Result<Arc<Self>, StoreError> {
         let mut options = options();
         // Compaction takes a whole core for seconds, and no call waits for it. So its threads give way to calls.
@@ -127,9 +121,6 @@ impl Store {
     }
 
     /// Opens the store at `path` read-only; nothing on disk changes.
-    ///
-    /// # Errors
-    /// [`StoreError::Engine`] when there is none or RocksDB refuses.
     pub fn open_read_only(path: &Path) -> Result<Arc<Self>, StoreError> {
         let db = DB::open_cf_descriptors_read_only(&options(), path, families(), false)?;
         Ok(Self::of(db))
@@ -191,9 +182,6 @@ impl Store {
     }
 
     /// The value at `key`, after comparing its checksum.
-    ///
-    /// # Errors
-    /// [`StoreError::Corrupt`] when the value does not match its checksum.
     pub fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         match self.db.get_cf(self.family(family), key)? {
             Some(sealed) => verify_checksum(family, key, sealed).map(Some),
@@ -252,9 +240,6 @@ impl Store {
     }
 
     /// Writes `batch`; with `sync` it is on disk when this returns.
-    ///
-    /// # Errors
-    /// [`StoreError::Engine`] when the disk refuses.
     pub(crate) fn write(&self, batch: WriteBatch, sync: bool) -> Result<(), StoreError> {
         let mut options = WriteOptions::default();
         options.set_sync(sync);
@@ -285,9 +270,6 @@ impl Store {
 
     /// Writes `batch` without the write-ahead log. It is safe on disk only after the next
     /// [`Store::flush`].
-    ///
-    /// # Errors
-    /// [`StoreError::Engine`] when the disk refuses.
     pub(crate) fn write_unlogged(&self, batch: WriteBatch) -> Result<(), StoreError> {
         let mut options = WriteOptions::default();
         options.disable_wal(true);
@@ -307,9 +289,6 @@ impl Store {
     }
 
     /// Writes everything that is only in memory to disk and syncs it.
-    ///
-    /// # Errors
-    /// [`StoreError::Engine`] when the disk refuses.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         for family in Family::ALL {
             self.db.flush_cf(self.family(family))?;
@@ -318,9 +297,6 @@ impl Store {
     }
 
     /// How many incarnations of this node the store has counted.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the store cannot be read.
     pub fn incarnations(&self) -> Result<u64, StoreError> {
         Ok(self
             .load(Family::Local, keys::INCARNATION, "incarnation")?
@@ -328,9 +304,6 @@ impl Store {
     }
 
     /// Increments and stores the counter of this node's incarnations; returns the new value.
-    ///
-    /// # Errors
-    /// [`StoreError`] when the store cannot be read or written.
     pub fn next_incarnation(&self) -> Result<u64, StoreError> {
         let next = self.incarnations()? + 1;
         self.write_local(keys::INCARNATION, &encode(&next), true)?;

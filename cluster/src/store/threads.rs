@@ -23,9 +23,6 @@ struct Holder {
 
 impl Threads {
     /// Starts a thread that holds the store.
-    ///
-    /// # Errors
-    /// [`StoreError::File`] when the system gives no thread.
     pub fn spawn(
         &self,
         name: &'static str,

@@ -84,7 +84,6 @@ pub struct Transport {
     server: std::sync::OnceLock<Weak<dyn Serve>>,
     /// Refused peers that were logged already.
     told: told::RejectionLog,
-    /// Limits how many newcomers are served at the same time.
     newcomers: tokio::sync::Semaphore,
     lobby: Arc<PreAuthLimiter>,
     /// New addresses of machines, by the old ones.
@@ -178,9 +177,6 @@ impl Drop for Asking {
 
 impl Transport {
     /// Binds the port; serves nothing before [`Transport::start`].
-    ///
-    /// # Errors
-    /// [`OpenError::Bind`] or [`OpenError::Tls`].
     pub fn bind(
         identity: Arc<Identity>,
         listen: SocketAddr,
@@ -278,7 +274,6 @@ impl Transport {
         }
     }
 
-    /// A process of `node` was found, so it may be dialled again.
     pub fn allow_redial(&self, node: NodeNumber) {
         self.peer(node).state.lock().gone = None;
     }
@@ -399,9 +394,6 @@ impl Transport {
     }
 
     /// Opens a stream of frames to `node`.
-    ///
-    /// # Errors
-    /// [`CallError`] when it cannot be reached.
     pub async fn stream(
         self: &Arc<Self>,
         node: NodeNumber,
@@ -422,9 +414,6 @@ impl Transport {
     }
 
     /// Queues a one-way message for `node`.
-    ///
-    /// # Errors
-    /// [`CallError::QueueFull`], [`CallError::TooLarge`], [`CallError::Unknown`].
     pub fn send(self: &Arc<Self>, node: NodeNumber, body: Vec<u8>) -> Result<(), CallError> {
         if body.len() > limits::MESSAGE_BYTES_MAX {
             return Err(CallError::TooLarge(limits::MESSAGE_BYTES_MAX));

@@ -30,9 +30,6 @@ pub struct Socket {
 
 impl Socket {
     /// Binds `address`, within a runtime.
-    ///
-    /// # Errors
-    /// Those of the system.
     #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
     pub fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::bind(address)?;

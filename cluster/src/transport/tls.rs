@@ -80,9 +80,6 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
 }
 
 /// For accepting connections: members show a certificate of the authority, newcomers show none.
-///
-/// # Errors
-/// When TLS refuses our own certificate or key.
 pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
     let inner =
         WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
@@ -104,9 +101,6 @@ pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
 }
 
 /// For dialling another member.
-///
-/// # Errors
-/// When TLS refuses our own certificate or key.
 pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
     let inner =
         WebPkiServerVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
@@ -126,9 +120,6 @@ pub fn client(identity: &Identity) -> Result<quinn::ClientConfig, Failed> {
 
 /// For dialling a member without a certificate of our own. The peer is pinned by the hash in a
 /// join token.
-///
-/// # Errors
-/// When the settings contradict each other.
 pub fn join_client(authority_hash: [u8; 32]) -> Result<quinn::ClientConfig, Failed> {
     let verifier = PinVerifier {
         authority_hash,

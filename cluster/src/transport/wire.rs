@@ -101,7 +101,6 @@ impl StreamKind {
 const OK: u8 = 0;
 const REFUSED: u8 = 1;
 
-/// The reason why a frame could not be exchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
     /// The stream or connection ended.

@@ -244,7 +244,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Places a waiting caller anew among the others of the queue, by this priority.
     pub(crate) fn set_queue_priority(&mut self, call: CallId, weight: i64) {
         let Some(row) = self.state.calls.get_mut(&call) else {
             return;
@@ -320,7 +319,6 @@ impl Engine {
         Ok(())
     }
 
-    /// A deadline of an agent may have passed: for wrap-up, for a pause, or for a failed phone.
     pub(crate) fn agent_due(&mut self, key: &TenantKey<AgentId>) {
         let now = self.state.meta.now;
         let Some(agent) = self.state.agents.get_mut(key) else {

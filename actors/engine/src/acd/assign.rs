@@ -18,7 +18,6 @@ use strowger_model::site::Strategy;
 use crate::Engine;
 
 impl Engine {
-    /// Offers waiting calls to ready agents as far as either has changed.
     pub(crate) fn assign_calls(&mut self) {
         self.assign_within(limits::ASSIGN_ROUNDS);
     }

@@ -231,7 +231,6 @@ impl Engine {
         }
     }
 
-    /// A callback may have rested long enough, or an agent have been passed over for it.
     pub(crate) fn callback_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let is_live = |id: CallId| {

@@ -278,7 +278,6 @@ impl Engine {
         self.event("call.listened", id, fields);
     }
 
-    /// A supervisor takes part in another way. The error says why not.
     fn change_listening(
         &mut self,
         id: CallId,
@@ -397,7 +396,6 @@ impl Engine {
         }
     }
 
-    /// Phones of supervisors that have rung long enough stop.
     pub(crate) fn monitors_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let is_late = |leg: &LegRow| {

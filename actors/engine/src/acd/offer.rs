@@ -183,7 +183,6 @@ impl Engine {
         targets
     }
 
-    /// Says why this caller is offered to these agents. Taken before the offer is made.
     fn explain_call(
         &self,
         call: CallId,
@@ -203,7 +202,6 @@ impl Engine {
         self.explain(call, &wish, search, agents)
     }
 
-    /// Says why `call` rings for a callback at this agent. Taken before it does.
     pub(crate) fn explain_callback(
         &self,
         row: &CallbackRow,

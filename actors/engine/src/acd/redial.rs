@@ -78,7 +78,6 @@ impl Engine {
         Some((row.order, row.since))
     }
 
-    /// A place may have been kept long enough.
     pub(crate) fn saved_position_due(&mut self, key: SavedPositionKey) {
         let over = |row: &SavedPositionRow| row.until <= self.state.meta.now;
         if self.state.places.get(&key).is_some_and(over) {

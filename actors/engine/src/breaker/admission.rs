@@ -28,7 +28,6 @@ pub(crate) struct DialTarget<'a> {
 }
 
 impl Engine {
-    /// Why no trunk of the route can take an automatic call now.
     pub(crate) fn dial_hold(&self, site: &Site, target: DialTarget<'_>) -> Option<DialHold> {
         let trunks = self.candidate_trunks(site, target, 0);
         let holds = trunks

@@ -37,7 +37,6 @@ struct Diagnosis {
     reason: String,
 }
 
-/// What other calls say about a failed item.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     /// The trunk has accepted no call since the item first failed.

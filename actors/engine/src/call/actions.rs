@@ -258,7 +258,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Carries out an operator's or agent's action and reports its outcome.
     pub(crate) fn apply_action(
         &mut self,
         rows: &dyn Rows,

@@ -17,7 +17,6 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// Notes the recording policy of the route or ring group that led to a leg.
     pub(crate) fn add_leg_record_rule(&mut self, id: CallId, leg: LegId, rule: Option<RecordRule>) {
         if rule.is_some()
             && let Some(leg) = self.state.calls.leg_mut(id, leg)

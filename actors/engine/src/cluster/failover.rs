@@ -277,7 +277,6 @@ impl Engine {
         Some(())
     }
 
-    /// A channel is free again: a call that has moved to another node may wait for it.
     pub(crate) fn retry_trunk(&mut self, id: CallId) {
         let waits = self
             .state
@@ -307,7 +306,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// The time of an orphaned leg is over: its channel is given back all the same.
     pub(crate) fn orphaned_leg_due(&mut self, leg: LegId) {
         if let Some((trunk, call)) = self.drop_orphaned_leg(leg) {
             self.warn_unconfirmed_release(&trunk, leg, call);
@@ -324,7 +322,6 @@ impl Engine {
         Some((trunk, row.call))
     }
 
-    /// Gives every address without a holder to a node that is up.
     pub(crate) fn assign_addresses(&mut self) {
         for address in unheld(&self.state.addresses) {
             if let Some(holder) = self.holder_or_last_resort(address) {
@@ -334,7 +331,6 @@ impl Engine {
         self.colocate_paired_addresses();
     }
 
-    /// Lets addresses that accompany others go where those are.
     pub(crate) fn colocate_paired_addresses(&mut self) {
         let rows = self
             .state

@@ -21,7 +21,6 @@ impl Engine {
         self.event("command.outcome", id, fields);
     }
 
-    /// Carries out a change of customers, records or cases and reports its outcome.
     pub(crate) fn change_crm(
         &mut self,
         rows: &mut dyn Rows,

@@ -104,7 +104,6 @@ impl Engine {
         }
     }
 
-    /// Takes in the answer of a company's own system about the number of a caller.
     pub(crate) fn apply_screen_pop(
         &mut self,
         rows: &mut dyn Rows,

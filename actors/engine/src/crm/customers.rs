@@ -234,7 +234,6 @@ impl Engine {
             .put(Table::Customer, &keys::customer(tenant, id), row);
     }
 
-    /// Makes a customer of somebody in a live call of whom nothing was known.
     pub(crate) fn create_customer_for_call(
         &mut self,
         rows: &mut dyn Rows,

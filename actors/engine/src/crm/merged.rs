@@ -268,7 +268,6 @@ impl Engine {
     }
 }
 
-/// The answer to somebody who would change a customer who is another one now.
 pub(crate) fn merged_rejection(row: &MergedRow) -> Rejection {
     let (from, into) = (&row.from, &row.into);
     Rejection::Conflict(format!(

@@ -107,7 +107,6 @@ impl Engine {
         answers.push(Answered { offered, before });
     }
 
-    /// Sorts the customers to whom something has happened with the last command.
     pub(crate) fn segment_dirty_customers(&mut self, rows: &mut dyn Rows) {
         let mut touched = std::mem::take(&mut self.state.batch.touched.customers);
         while let Some(((tenant, _), _)) = touched.first_key_value() {
@@ -215,7 +214,6 @@ impl Engine {
         }
     }
 
-    /// The rules by which the customers of a tenant are sorted now; `None` without a site.
     pub(crate) fn segmentation_inputs(
         &self,
         rows: &dyn Rows,
@@ -273,7 +271,6 @@ impl Engine {
         }
     }
 
-    /// Reports that a customer is in other segments now, or has another tier or offer.
     pub(crate) fn emit_profile_change(&mut self, before: &DerivedProfile, customer: &Customer) {
         let now = &customer.standing;
         let is_same = before.segments == now.segments

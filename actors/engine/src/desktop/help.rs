@@ -40,7 +40,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Somebody looks after an agent who has called for help, or the agent needs none any more.
     pub(crate) fn clear_help_request(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.state.known_agent(key)?;
         if agent.workplace.help.is_none() {

@@ -40,7 +40,6 @@ impl Engine {
         }
     }
 
-    /// Nobody has answered the party at this leg. If it is an agent, the agent is told why.
     pub(crate) fn report_unanswered_leg(&mut self, id: CallId, leg: LegId, cause: Cause) {
         let Some(call) = self.state.calls.get(&id) else {
             return;

@@ -68,7 +68,6 @@ impl Engine {
         Ok(reply)
     }
 
-    /// Refuses what cannot be written about a talk, apart from its case and the next call.
     fn check_talk_end(
         &self,
         rows: &dyn Rows,

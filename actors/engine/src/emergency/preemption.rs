@@ -50,7 +50,6 @@ struct Way {
 }
 
 impl Engine {
-    /// Rings the emergency service for every call that wants it and has nobody ringing.
     pub(crate) fn dial_pending_emergencies(&mut self) {
         if self.state.undialled.is_empty() {
             return;

@@ -25,7 +25,6 @@ impl Engine {
         }
     }
 
-    /// Registers a new call of a predictive campaign, and starts a new period if one is due.
     pub(crate) fn count_dial(&mut self, key: &TenantKey<CampaignName>, id: CallId, today: u32) {
         let is_surplus = self
             .state

@@ -82,7 +82,6 @@ impl Engine {
         Err(nobody())
     }
 
-    /// Returns a task if it can be called now. Otherwise it is put off, or ends.
     pub(crate) fn check_eligibility(
         &mut self,
         rows: &mut dyn Rows,

@@ -41,7 +41,6 @@ impl WithholdReason {
 }
 
 impl Engine {
-    /// Why an agentless task ends without being carried out.
     pub(crate) fn agentless_exclusion(
         &self,
         rows: &dyn Rows,

@@ -225,7 +225,6 @@ impl Engine {
         }
     }
 
-    /// The agent to whom the exchange has given this call for a campaign without being asked.
     fn given_to(&self, id: CallId) -> Option<TenantKey<AgentId>> {
         let call = self.state.calls.get(&id)?;
         let task = call.task.as_ref().filter(|task| task.is_paced)?;
@@ -343,7 +342,6 @@ impl Engine {
         }
     }
 
-    /// True if a customer with whom a talk ended like this wants no more calls.
     fn refuses_by(&self, task: &Task, outcome: Option<&str>) -> bool {
         let site = self.site(&task.tenant);
         let spec = site.and_then(|site| site.campaign(&task.campaign));
@@ -351,7 +349,6 @@ impl Engine {
         retry == Some(Retry::Never)
     }
 
-    /// Numbers are not to be dialled for campaigns any more.
     pub(crate) fn opt_out_by_command(
         &mut self,
         rows: &mut dyn Rows,

@@ -54,7 +54,6 @@ impl Engine {
         self.state.hours_due = self.state.hours.values().map(|row| row.look_at).min();
     }
 
-    /// Notes which hours have opened or closed, once the first of them may have.
     pub(crate) fn update_hours_state(&mut self) {
         let now = self.state.meta.now;
         if self.state.hours_due.is_none_or(|due| due > now) {
@@ -86,7 +85,6 @@ impl Engine {
         self.index_hours();
     }
 
-    /// Hours may be open or closed now for another reason than the time.
     fn look_at_hours(&mut self, key: &TenantKey<HoursName>) {
         if let Some(row) = self.state.hours.get_mut(key) {
             row.look_at = self.state.meta.now;

@@ -100,7 +100,6 @@ impl Engine {
         Err(Rejection::Conflict(why))
     }
 
-    /// Puts settings in force and tells of them, if they have changed.
     pub(crate) fn store_forwarding(&mut self, row: ForwardingRow) {
         let key = (row.tenant.clone(), row.extension.clone());
         let is_same = match self.state.forwarding.get(&key) {

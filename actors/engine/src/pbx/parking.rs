@@ -39,7 +39,6 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// Parks the party that was passed on. Its phones ring no more.
     pub(crate) fn park(&mut self, id: CallId, place: String, return_ms: u64) {
         let until = self.state.meta.now.plus(return_ms);
         let Some(call) = self.state.calls.get_mut(&id) else {

@@ -48,7 +48,6 @@ impl Engine {
         group(of).is_none_or(|group_of| group(&by.1) == Some(group_of))
     }
 
-    /// True when a call that rings since then can be picked up.
     fn has_rung_enough(&self, since: TimeMs) -> bool {
         self.state.meta.now.since(since) >= limits::PICKUP_AFTER_MS
     }

@@ -51,7 +51,6 @@ impl Engine {
         }
     }
 
-    /// The phone of an extension has changed, which affects the agents who work there.
     pub(crate) fn touch_station(&mut self, station: &TenantKey<Extension>) {
         for agent in self.state.stations.get(station).into_iter().flatten() {
             self.state

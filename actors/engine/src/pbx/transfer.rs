@@ -17,7 +17,6 @@ use strowger_model::pbx::transfer::{Talk, Transfer, TransferProgress};
 
 use crate::Engine;
 
-/// Whether the third party is asked before the other one is passed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransferMode {
     /// It is not.
@@ -57,7 +56,6 @@ impl Engine {
         self.state.calls.get_mut(&id)?.transfers.last_mut()
     }
 
-    /// Notes how far the last transfer has come. Its outcome is an event, for programs.
     pub(crate) fn set_transfer_progress(&mut self, id: CallId, progress: TransferProgress) {
         let now = self.state.meta.now;
         let Some(last) = self.last_transfer(id) else {
@@ -140,7 +138,6 @@ impl Engine {
         }
     }
 
-    /// Phones that have passed their party on and did not hang up are told to.
     pub(crate) fn transferors_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);

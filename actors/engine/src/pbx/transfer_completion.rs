@@ -45,7 +45,6 @@ impl Engine {
         }
     }
 
-    /// A party has been parked long enough: the phones of the party that parked it ring.
     pub(crate) fn recall_parked(&mut self, id: CallId, place: &str) {
         self.event("call.returned", id, [("place", Value::from(place))]);
         self.ring_back(id, Cause::NO_ANSWER);

@@ -90,7 +90,6 @@ impl Engine {
         }
     }
 
-    /// From now on the parties are to hear that the call is recorded, if the site says so.
     fn announce_recording(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.recording.notice.is_none());

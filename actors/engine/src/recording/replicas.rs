@@ -127,7 +127,6 @@ impl Engine {
         }
     }
 
-    /// There is room again for so many milliseconds of what callers say in flows.
     pub(crate) fn release_flow_recording_quota(&mut self, ms: u64) {
         self.state.meta.spoken_ms = self.state.meta.spoken_ms.saturating_sub(ms);
     }

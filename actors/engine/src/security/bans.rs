@@ -104,7 +104,6 @@ impl Engine {
         Reply::Done
     }
 
-    /// Somebody holds an address or a network back by hand.
     pub(crate) fn add_ban(&mut self, new: NewBan) -> Reply {
         let network = banned_network(new.network);
         if let Some(why) = self.may_not_ban(&network) {
@@ -217,7 +216,6 @@ impl Engine {
         Some((hold, limits::BAN_MS))
     }
 
-    /// If there are as many bans as there may be, the one that ends first makes room.
     fn make_room_for_ban(&mut self) {
         if self.state.bans.len() < limits::BANS {
             return;

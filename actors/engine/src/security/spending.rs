@@ -167,7 +167,6 @@ impl Engine {
         });
     }
 
-    /// The far end of a leg has answered: from now on its minutes run.
     pub(crate) fn start_billing(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         if let Some(bill) = self.state.bills.get_mut(&leg) {
@@ -233,7 +232,6 @@ impl Engine {
         self.close_bill(leg, self.state.meta.now);
     }
 
-    /// A talk needs a further minute, or its last one is about to end.
     pub(crate) fn minute_due(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         let Some(bill) = self.state.bills.get(&leg).cloned() else {

@@ -33,7 +33,6 @@ impl Engine {
         is_down || self.is_unregistered(trunk)
     }
 
-    /// A check found that a destination answers, or that it does not any more.
     pub(crate) fn record_destination_probe(&mut self, seen: DestinationProbeResult) -> Reply {
         let key = (seen.tenant, seen.trunk);
         let spec = self.trunk_spec(&key);

@@ -16,7 +16,6 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    /// A registrar has answered the node that keeps our registration there, or has not.
     pub(crate) fn update_trunk_registration(&mut self, seen: RegistrarReport) -> Reply {
         let key = (seen.tenant, seen.trunk);
         let address = self.state.addresses.get(&seen.address);
@@ -105,7 +104,6 @@ impl Engine {
     }
 }
 
-/// A text of a carrier, not longer than a row may keep.
 fn cut(mut text: String) -> String {
     text.truncate(text.floor_char_boundary(limits::CARRIER_TEXT_BYTES));
     text

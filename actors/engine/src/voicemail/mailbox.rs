@@ -327,7 +327,6 @@ impl Engine {
         }
     }
 
-    /// A message counted as heard when it was to be played, and it could not be played.
     pub(crate) fn mark_voicemail_unheard(&mut self, id: RecordingId, since: TimeMs) {
         let key = self.voicemail(id).map(VoicemailRow::key);
         if let Some(row) = key.and_then(|key| self.state.messages.get_mut(&key)) {

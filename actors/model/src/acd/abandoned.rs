@@ -66,7 +66,6 @@ impl AbandonedCallerRow {
                     .is_some_and(|own| are_same(&own.to_string(), number)))
     }
 
-    /// The answer to a request about a caller who has no row, or none that the reader may see.
     pub fn not_found_message(id: impl Display) -> String {
         format!("caller {id} who gave up: perhaps somebody has talked since")
     }

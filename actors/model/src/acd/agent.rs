@@ -73,7 +73,6 @@ pub struct AgentRow {
     pub last_offer: u64,
     /// When the pause under way counts as too long.
     pub pause_until: Option<TimeMs>,
-    /// The pause under way has lasted too long.
     pub overdue: bool,
     /// The pause under way counts as work.
     pub productive: bool,

@@ -42,7 +42,6 @@ impl PriorityFactors {
             .saturating_add(waited.saturating_mul(i64::from(self.slope)))
     }
 
-    /// True when nobody who came later may go first any more.
     pub fn is_aged(&self, now: TimeMs) -> bool {
         now.since(self.entered_at) >= self.age_max_ms
     }

@@ -393,7 +393,6 @@ impl Dispatch {
         }
     }
 
-    /// Looks at every pool and every caller again.
     pub fn mark_all_dirty(&mut self) {
         self.stirred = (0..self.pools.len()).collect();
         self.stirred_agents = self.meant.keys().cloned().collect();

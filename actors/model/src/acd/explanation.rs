@@ -103,7 +103,6 @@ pub struct RoutingExplanation {
     pub candidates: Vec<CandidateAgent>,
     /// The agents who could not, and why.
     pub excluded: Vec<(AgentId, Exclusion)>,
-    /// How many agents there were of each kind.
     pub counts: CandidateCounts,
 }
 

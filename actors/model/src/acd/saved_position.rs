@@ -10,7 +10,6 @@ use crate::time::TimeMs;
 /// The owner of a place: tenant, queue, and the number the caller calls from.
 pub type SavedPositionKey = (TenantId, QueueName, String);
 
-/// A place kept free until its caller calls again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PlaceRow")]
 pub struct SavedPositionRow {

@@ -25,10 +25,6 @@ pub enum SkillRule {
 }
 
 impl SkillRule {
-    /// Reads a rule.
-    ///
-    /// # Errors
-    /// Says in words what cannot be understood.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > limits::SKILL_RULE_BYTES {
             return Err(format!("longer than {} bytes", limits::SKILL_RULE_BYTES));

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{AgentId, SkillName};
 
-/// The reason why no agent was offered the caller at once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Hindrance")]
 pub enum WaitReason {

@@ -39,7 +39,6 @@ impl Caller {
     }
 }
 
-/// The caller's number and name as a far end is shown them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Shown")]
 pub struct PresentedCallerId {

@@ -48,7 +48,6 @@ pub struct CallData {
     pub is_identified: bool,
 }
 
-/// Whether the carrier reports that the caller ID failed STIR/SHAKEN verification.
 pub fn failed_verification(variables: &Variables) -> bool {
     variables
         .get(VERSTAT)

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use crate::ids::Extension;
 use crate::pbx::forwarding::ForwardWhen;
 
-/// Why a call goes to a party that the caller did not dial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Why")]
 pub enum ForwardReason {
@@ -80,7 +79,6 @@ impl ForwardInfo {
 #[serde(rename = "Forward")]
 pub struct ForwardTargets {
     pub by: Extension,
-    /// Numbers that were not tried yet, best first.
     pub to: Vec<String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: ForwardReason,

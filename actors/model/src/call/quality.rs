@@ -223,7 +223,6 @@ impl QualityAccumulator {
         }
     }
 
-    /// The time to the far end and back, ms; 0 if nobody has measured it.
     pub fn round_trip_ms(&self) -> MeanAndWorst {
         self.round_trip_us.spread_ms()
     }

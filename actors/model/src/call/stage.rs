@@ -51,7 +51,6 @@ pub enum Stage {
     /// The caller is about to take up another call.
     #[serde(rename = "Fetching")]
     Pickup(Pickup),
-    /// A party hears music at a parking place until somebody takes it up.
     Parked(Parked),
     /// A party is on hold while the other one asks a third.
     Consulting(Consulting),
@@ -237,7 +236,6 @@ pub struct Conference {
     /// The last of them has gone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub last_has_gone: bool,
-    /// When phones began to ring last for somebody who is to be added.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rings_since: TimeMs,
     /// Set in a room with a moderator PIN.
@@ -259,7 +257,6 @@ pub struct SecureDtmf {
     pub sound: BlobId,
     /// How long the first digit is awaited behind it, ms.
     pub wait_ms: u64,
-    /// How often there was no right answer.
     pub failed: u32,
     /// The result, which the party that has asked hears by a tone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -389,7 +386,6 @@ pub struct VoicemailDeposit {
     pub hears: Option<MailboxAudio>,
 }
 
-/// How far a caller has come who leaves a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "LeavingStep")]
 pub enum DepositStep {

@@ -37,7 +37,6 @@ pub struct HostReport {
     pub zone: Option<String>,
 }
 
-/// The last backups that were taken through a node. Each is one of the whole exchange.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "Backups")]

@@ -14,7 +14,6 @@ use crate::call::{Cause, LegTarget, PresentedCallerId};
 use crate::ids::{CallId, LegId, TenantId, TrunkName};
 use crate::time::TimeMs;
 
-/// A leg whose far end is still to be told that the call is over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrphanedLegRow {
     pub leg: LegId,

@@ -104,12 +104,10 @@ pub enum Action {
         /// The callback, by the call that took it.
         callback: CallId,
     },
-    /// Puts a caller who gave up among the callbacks of the queue.
     CallBack {
         /// The caller, by the first call in which the caller gave up.
         caller: CallId,
     },
-    /// Takes a trunk out of use for calls that go out, or back into use.
     UseTrunk {
         trunk: TrunkName,
         /// True to use it again.
@@ -137,7 +135,6 @@ pub enum Action {
         /// As in [`Action::Transfer`].
         by: Option<Extension>,
     },
-    /// Asks a third party before a party of a talk is passed on to it.
     Consult {
         call: CallId,
         /// The number of the party to be asked.
@@ -163,7 +160,6 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         whisper_to: Option<LegId>,
     },
-    /// Lets more than two parties talk.
     Join {
         call: CallId,
         /// The number of a party that is called and added; `None` = the one that is asked now.
@@ -189,7 +185,6 @@ pub enum Action {
         /// The agent whose phones they are; `None` = those that ring first.
         agent: Option<AgentId>,
     },
-    /// Puts those on hold with whom a party talks, or lets them talk on.
     Hold {
         call: CallId,
         on: bool,
@@ -252,7 +247,6 @@ pub enum Action {
         agent: Option<AgentId>,
         result: OfferResult,
     },
-    /// Says which way a talk took through a script, in the place of the way that is there.
     Guide {
         /// The call, which may be over.
         call: CallId,

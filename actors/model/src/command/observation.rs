@@ -53,7 +53,6 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         quality: Option<LegQuality>,
     },
-    /// The far end put us on hold or took us back; the dialog changed.
     LegHeld {
         leg: LegId,
         held: bool,
@@ -139,7 +138,6 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         is_silent: bool,
     },
-    /// From the next answer or change on, the sound travels in this way.
     LegMedia {
         leg: LegId,
         media: MediaKind,

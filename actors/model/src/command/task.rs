@@ -49,7 +49,6 @@ pub enum TaskChange {
         campaign: CampaignName,
         on: bool,
     },
-    /// Nobody dials these numbers for campaigns any more.
     OptOut(Vec<NewOptOut>),
     ClientOptOut {
         client: ClientName,
@@ -114,7 +113,6 @@ pub struct TaskBatch {
     pub skip_reached: bool,
 }
 
-/// The wish that a number is not dialled for campaigns any more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewOptOut {
     pub number: E164,

@@ -273,9 +273,6 @@ impl ConversationChange {
     }
 
     /// Checks the size limits.
-    ///
-    /// # Errors
-    /// The limit that is exceeded.
     pub fn check(&self) -> Result<(), String> {
         match self {
             Self::Receive(new) => {

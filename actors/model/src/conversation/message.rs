@@ -159,9 +159,6 @@ impl MessageContent {
     }
 
     /// Checks the size limits.
-    ///
-    /// # Errors
-    /// The limit that is exceeded.
     pub fn check(&self) -> Result<(), String> {
         let headers = self
             .headers

@@ -191,9 +191,6 @@ pub struct CaseContent {
 
 impl CaseContent {
     /// Checks lengths and counts, whatever the kind is.
-    ///
-    /// # Errors
-    /// The fault, in words for the person who wrote the case.
     pub fn check(&self) -> Result<(), String> {
         check_single_line("the subject", &self.subject, limits::CASE_SUBJECT_BYTES)?;
         check_total_bytes(check_fields(&self.fields)?)

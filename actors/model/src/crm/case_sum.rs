@@ -12,7 +12,6 @@ pub struct CaseSumRow {
     pub kind: KindName,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub open: u64,
-    /// Those of them that should have been closed already.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub overdue: u64,
     /// The earliest date of an open one.

@@ -227,9 +227,6 @@ impl Profile {
     }
 
     /// Checks lengths and counts.
-    ///
-    /// # Errors
-    /// The fault, in words for the person who wrote the profile.
     pub fn check(&self) -> Result<(), String> {
         let name_max = limits::CUSTOMER_NAME_BYTES;
         check_single_line("the id", self.id.as_str(), limits::CUSTOMER_ID_BYTES)?;

@@ -102,7 +102,6 @@ pub struct RowCounts {
 /// Counts by table name.
 pub type ErasureTableCounts = BTreeMap<String, RowCounts>;
 
-/// A row that speaks of a person, or the place behind which the search goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FoundRow")]
 pub struct ErasureMatch {

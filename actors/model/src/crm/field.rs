@@ -234,9 +234,6 @@ pub fn parse_value<'t>(
 
 /// Checks the form of the texts that are not as `before`. Others stay, even if the site has given their field
 /// another form since.
-///
-/// # Errors
-/// The first field that has a wrong value, in words.
 pub fn check_values(
     fields: &[FieldSpec],
     before: Option<&BTreeMap<String, String>>,

@@ -200,9 +200,6 @@ impl PastContact {
     }
 
     /// Checks the lengths of its texts, and that it cannot replace the contact of a call.
-    ///
-    /// # Errors
-    /// The fault, in words for the person who wrote the file.
     pub fn check(&self) -> Result<(), String> {
         let contact = &self.contact;
         if contact.call.is_some() || contact.id.0 & Self::FROM_FILE == 0 {

@@ -115,7 +115,6 @@ pub fn restore_merged_numbers(
     profile.numbers.extend(kept);
 }
 
-/// A text of the card that goes for which the other card has another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergeFieldConflict {
     pub name: String,
@@ -134,9 +133,6 @@ pub struct MergePlan {
 
 /// Makes one card of two. What the card of `into` says counts; `from` adds what is missing there. Numbers and tags are
 /// those of both, and the main number stays.
-///
-/// # Errors
-/// The reason why they stay apart, in words for the person who wants to merge them.
 pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
     let (old, new) = (&from.profile, &into.profile);
     if old.id == new.id {

@@ -81,7 +81,6 @@ impl DataSubject {
         }
     }
 
-    /// Somebody of whom only an e-mail address is known.
     pub fn from_email(address: &str) -> Self {
         Self {
             emails: vec![address.to_lowercase()],

@@ -55,9 +55,6 @@ pub struct RecordContent {
 
 impl RecordContent {
     /// Checks lengths and counts, whatever the kind is.
-    ///
-    /// # Errors
-    /// The fault, in words for the person who wrote the record.
     pub fn check(&self) -> Result<(), String> {
         let (id_max, name_max) = (limits::CUSTOMER_ID_BYTES, limits::CUSTOMER_NAME_BYTES);
         let customer = self.customer.as_ref().map_or("", CustomerId::as_str);

@@ -138,7 +138,6 @@ named_enum! {
     }
 }
 
-/// Required fields that were still empty after an agent's wrap-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkippedFields {
     pub agent: AgentId,

@@ -103,7 +103,6 @@ pub struct LastTalk {
 }
 
 impl LastTalk {
-    /// True while a required outcome or customer field is missing.
     pub fn is_incomplete(&self) -> bool {
         self.awaits_outcome || !self.missing_fields.is_empty()
     }

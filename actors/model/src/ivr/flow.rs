@@ -35,7 +35,6 @@ use crate::site::{
 use crate::targets::canary::{CanaryChoice, version_of};
 use crate::time::TimeMs;
 
-/// How far a caller has come in the menus and flows of a site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptRun {
     /// The menu or flow.
@@ -96,7 +95,6 @@ pub enum MenuAnswer {
 }
 
 impl MenuAnswer {
-    /// The menu key, if one was pressed.
     pub fn key(&self) -> Option<DtmfDigit> {
         match self {
             Self::Key(key) => Some(*key),

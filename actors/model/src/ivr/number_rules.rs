@@ -67,10 +67,6 @@ enum Of {
 }
 
 impl<'t> NumberRules<'t> {
-    /// Reads rules.
-    ///
-    /// # Errors
-    /// The first mistake.
     pub fn parse(text: &'t str) -> Result<Self, NumberRuleError> {
         let mut sets: BTreeMap<&'t str, Set<'t>> = BTreeMap::new();
         let mut present = None;

@@ -9,7 +9,6 @@ use super::number_rules::{JOINT, NumberRules};
 use super::value::{ValueKind, spell_out};
 use crate::ids::BlobId;
 
-/// The words of a language, and the rules that put them together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnWords")]
 pub struct CustomPromptSet {

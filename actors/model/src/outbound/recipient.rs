@@ -221,9 +221,6 @@ impl ContentSpec {
     }
 
     /// Validates a new task's variables. Returns its [`address_key`] in an e-mail campaign.
-    ///
-    /// # Errors
-    /// Why the task could never be carried out.
     pub fn check_recipient(
         &self,
         rows: &(impl RowsRead + ?Sized),

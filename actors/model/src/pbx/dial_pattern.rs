@@ -10,10 +10,6 @@ use serde::{Deserialize, Serialize};
 pub struct DialPattern(String);
 
 impl DialPattern {
-    /// Parses a pattern.
-    ///
-    /// # Errors
-    /// How to correct it.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let text = text.strip_prefix('_').unwrap_or(text).to_ascii_uppercase();
         let (mut pattern, mut chars) = (String::new(), text.chars());

@@ -32,9 +32,6 @@ pub struct PhoneSpec {
 
 impl PhoneSpec {
     /// Checks what can be checked without the site.
-    ///
-    /// # Errors
-    /// The mistake, in words.
     pub fn validate(&self) -> Result<(), String> {
         let mac = self.mac;
         let (lines, most) = (self.extensions.len(), limits::PHONE_LINES);

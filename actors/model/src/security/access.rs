@@ -176,9 +176,6 @@ impl TokenSpec {
     }
 
     /// Checks what can be checked without the site.
-    ///
-    /// # Errors
-    /// The mistake, in words.
     pub fn validate(&self) -> Result<(), String> {
         if self.name.len() > limits::TOKEN_NAME_BYTES {
             let most = limits::TOKEN_NAME_BYTES;

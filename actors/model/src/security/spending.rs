@@ -43,7 +43,6 @@ impl fmt::Display for Payer {
     }
 }
 
-/// Why a text names nobody who pays for calls.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid value `{0}`: use extension:NUMBER, client:NAME or trunk:NAME")]
 pub struct ParsePayerError(pub String);
@@ -99,7 +98,6 @@ impl Limit {
         Self::CostPerMonth,
     ];
 
-    /// The trouble, as people read it behind the name of the one who pays.
     pub fn description(self) -> &'static str {
         match self {
             Self::Calls => "has as many calls outside at once as it may",
@@ -290,7 +288,6 @@ impl SpendingRow {
     }
 }
 
-/// The cost of a leg over a trunk for those who pay for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BillRow {
     pub leg: LegId,

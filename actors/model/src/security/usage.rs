@@ -164,7 +164,6 @@ impl UsageRow {
         }
     }
 
-    /// Notes that an emergency call of the extension has ended another call.
     pub fn record_preemption(&mut self, now: TimeMs) {
         self.begin_hour(now);
         self.cleared = self.cleared.saturating_add(1);

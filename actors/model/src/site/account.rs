@@ -79,7 +79,6 @@ impl AccountSpec {
 }
 
 impl AgentSpec {
-    /// How many conversations of a channel the agent handles at once.
     pub fn capacity_for(&self, medium: Medium) -> usize {
         usize::from(
             self.capacity

@@ -41,7 +41,6 @@ impl DiallingMode {
     }
 }
 
-/// The next step after a talk with a certain outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Retry {
     /// The customer is not called again for this task.
@@ -176,7 +175,6 @@ impl CampaignSpec {
         }
     }
 
-    /// True while its calls may be made, as far as its dates say.
     pub fn is_valid_at(&self, now: TimeMs) -> bool {
         self.from.is_none_or(|from| from <= now) && self.until.is_none_or(|until| now < until)
     }

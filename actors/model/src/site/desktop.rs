@@ -34,7 +34,6 @@ pub struct DesktopSpec {
     /// those that the exchange knows.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cities: BTreeMap<String, String>,
-    /// Secret digits for which agents can ask in a talk, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub secrets: BTreeMap<String, SecureDtmfSpec>,
 }

@@ -19,7 +19,6 @@ pub struct FeatureCodes {
     pub forward_busy: String,
     #[default("*73")]
     pub forward_no_answer: String,
-    /// Forwards calls while no phone can be reached.
     #[default("*74")]
     pub forward_unreachable: String,
     /// Phones do not ring.

@@ -170,7 +170,6 @@ pub enum FlowStep {
         to: String,
     },
     Go(IvrTarget),
-    /// Looks something up elsewhere. The next step follows with the values that were found.
     LookUp(LookupStep),
     /// Records something that the caller says. The next step follows once that is safe.
     Record(RecordStep),
@@ -265,7 +264,6 @@ pub enum DigitRule {
     Checked(SecureDtmfCheck),
 }
 
-/// Something that a flow looks up while the caller waits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "LookUpStep")]
 pub struct LookupStep {
@@ -309,7 +307,6 @@ pub struct RecordStep {
     pub otherwise: IvrTarget,
 }
 
-/// The mailbox or queue to which something belongs that a caller has said in a flow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordingOwner {
     /// It becomes a message in this mailbox.
@@ -364,7 +361,6 @@ impl FlowStep {
 }
 
 impl Site {
-    /// The prompts of all menus and flows, each with its menu or flow.
     pub fn prompts(&self) -> impl Iterator<Item = (Script, &Prompt)> {
         let menus = self.menus.iter();
         let menus = menus.map(|(name, menu)| (Script::Menu(name.clone()), &menu.prompt));
@@ -381,7 +377,6 @@ impl Site {
         menus.chain(self.flows.keys().cloned().map(Script::Flow))
     }
 
-    /// Every place to which a menu or flow may lead.
     pub fn targets_from(&self, script: &Script) -> Vec<&IvrTarget> {
         match script {
             Script::Menu(name) => {

@@ -8,7 +8,6 @@ use smart_default::SmartDefault;
 
 use crate::limits;
 
-/// A place where flows look something up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "LookUpSpec")]
 pub struct LookupSpec {

@@ -32,7 +32,6 @@ pub struct SecureDtmfLookup {
     pub timeout_ms: u64,
 }
 
-/// Secret digits for which agents can ask in the middle of a talk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "SecretSpec")]
 pub struct SecureDtmfSpec {

@@ -167,7 +167,6 @@ pub struct TrunkSpec {
     // With two silences in a row, a dead trunk is noticed within 15 s.
     #[default(10)]
     pub qualify_s: u32,
-    /// How the far end and we know each other.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auth: TrunkAuth,
     /// Our account there.

@@ -155,7 +155,6 @@ impl TrunkRow {
         u32::try_from(recent.count()).unwrap_or(u32::MAX)
     }
 
-    /// Notes that an emergency call of a caller over it has ended another call.
     pub fn record_preemption(&mut self, now: TimeMs) {
         self.cleared
             .retain(|at| now.since(*at) < limits::USAGE_WINDOW_MS);

@@ -82,7 +82,6 @@ impl State {
         waiting.into_iter().map(|(_, call)| call).collect()
     }
 
-    /// Why the caller of a call still waits; `None` if the call does not wait in a queue.
     pub fn live_wait_reason<'s>(&'s self, call: &'s CallRow) -> Option<LiveWaitReason<'s>> {
         let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
         if let Some(offer) = visit.offers.first() {

@@ -222,7 +222,6 @@ impl State {
         })
     }
 
-    /// The caller's number and name as the far end of this leg is shown them.
     pub fn presented_caller_id(&self, call: &CallRow, role: &LegRole) -> PresentedCallerId {
         let dials = call.state() == CallState::Dialling && !matches!(role, LegRole::Agent(_));
         let beyond = matches!(role, LegRole::Trunk(..));

@@ -71,7 +71,6 @@ impl RowTable<CallRow> {
         call.ok_or_else(|| Rejection::NotFound(id.to_string()))
     }
 
-    /// A call's queue visit.
     pub fn visit(&self, id: CallId) -> Option<&QueueEntry> {
         self.get(&id)?.visit.as_ref()
     }

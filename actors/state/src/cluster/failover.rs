@@ -135,7 +135,6 @@ impl State {
         })
     }
 
-    /// True when another node, or another incarnation of its own, can go on with a call.
     pub fn can_go_on(&self, call: &CallRow) -> bool {
         let caller = call.caller().is_some_and(LegRow::is_resumable) || call.is_originating();
         caller && call.stage.view().survives_failover(call)

@@ -17,7 +17,6 @@ impl State {
         full.count() * 2 < self.nodes.len().max(1)
     }
 
-    /// Why a site may not name one of its service addresses, in words.
     pub fn site_address_error(&self, site: &Site) -> Option<String> {
         let mut named = site.service_addresses.iter();
         named.find_map(|address| self.address_error_in(site, *address))
@@ -41,7 +40,6 @@ impl State {
         })
     }
 
-    /// Why a site may not name this service address, in words.
     pub fn service_address_error(&self, address: IpAddr, takeover: FailoverMode) -> Option<String> {
         if self.is_everybodys(address) {
             return None;

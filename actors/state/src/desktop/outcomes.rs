@@ -24,7 +24,6 @@ impl State {
             .filter(|task| task.agent == *agent || has_received())
     }
 
-    /// Refuses an agent who would end the wrap-up without a required outcome or customer field.
     pub fn check_can_end_wrap_up(&self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let awaits = self
             .agents

@@ -9,7 +9,6 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// True while the emergency service that an extension has called may call back.
     pub fn awaits_emergency_callback(&self, key: &TenantKey<Extension>) -> bool {
         let called_at = self.usage.get(key).and_then(|row| row.emergency_at);
         let called_ms = called_at.map(|at| self.meta.now.since(at));

@@ -13,7 +13,6 @@ impl State {
         self.site(tenant)?.campaign(name)
     }
 
-    /// How many more surplus calls a campaign may start now.
     pub fn surplus_allowance(&self, key: &TenantKey<CampaignName>) -> u64 {
         let (Some(site), Some(spec), Some(row)) = (
             self.site(&key.0),

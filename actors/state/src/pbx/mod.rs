@@ -220,7 +220,6 @@ impl State {
         (extension.as_str() == owner).then(|| number.to_owned())
     }
 
-    /// The number of the party with whom the agent at a phone has talked last.
     pub fn last_caller(&self, station: &TenantKey<Extension>) -> Option<&str> {
         let agent = self.agents.get(&self.agent_at(station)?)?;
         let last = agent.workplace.last.as_ref()?;

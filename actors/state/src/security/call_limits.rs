@@ -23,7 +23,6 @@ impl State {
             .count()
     }
 
-    /// True when an extension has fewer calls over trunks than it may.
     pub fn is_below_outbound_limit(&self, extension: &TenantKey<Extension>) -> bool {
         let spec = self
             .site(&extension.0)

@@ -21,7 +21,6 @@ impl State {
         foreseen.filter(|cause| !from.is_authenticated() || *cause == Cause::NOT_HERE)
     }
 
-    /// True if as many strangers call from this source as may do so at once, over all nodes.
     pub fn is_at_guest_limit(&self, source: IpAddr) -> bool {
         let source = source_of(source);
         let own = self.calls.values();

@@ -7,7 +7,6 @@ use strowger_model::site::{LimitSpec, Site};
 
 use crate::State;
 
-/// A call that is to go out over a trunk, as limits see it.
 #[derive(Clone, Debug)]
 pub struct BillableCall {
     pub tenant: TenantId,

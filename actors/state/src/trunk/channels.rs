@@ -72,7 +72,6 @@ impl State {
         Some((call.tenant.clone(), name))
     }
 
-    /// True when the trunk has a channel free and may begin another call now.
     pub fn has_trunk_capacity(&self, site: &Site, trunk: &TenantKey<TrunkName>) -> bool {
         let Some(spec) = site.trunks.get(&trunk.1) else {
             return false;

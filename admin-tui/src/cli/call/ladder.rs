@@ -78,7 +78,6 @@ pub fn show(
     session.print(&drawn(&ladder.steps, &session.zone(), asked.full))
 }
 
-/// The ladder as people read it: far ends on the left, the exchange on the right.
 fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
     let rows = steps.iter().map(|step| {
         let time = step.at.parse::<Timestamp>().map(|at| {

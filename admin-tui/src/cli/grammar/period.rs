@@ -66,9 +66,6 @@ pub(super) fn add_options(command: Command) -> Command {
 }
 
 /// The command line with the added options replaced by the declared ones; `None` if it uses none.
-///
-/// # Errors
-/// The period is invalid, or `today` fails.
 pub fn translate(
     line: &[OsString],
     matches: &ArgMatches,

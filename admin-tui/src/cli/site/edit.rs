@@ -250,9 +250,6 @@ fn send(
 }
 
 /// A request for these edits, with the local files that their values name.
-///
-/// # Errors
-/// Such a file is unreadable or too large.
 pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
     let mut attachments = BTreeMap::new();
     for (key, value) in edits.iter().flat_map(|edit| &edit.values) {

@@ -260,7 +260,6 @@ fn report_text(report: &SiteReport) -> String {
     text
 }
 
-/// How to treat files that the site names and that do not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Missing {
     /// Nothing is sent.

@@ -20,7 +20,6 @@ impl App {
         Some(Plan::No(self.translations().format(text, &values)))
     }
 
-    /// Says why no phone of the house can call somebody.
     pub(super) fn plan_no_route(&self, who: &str, is_customer: bool) -> Plan {
         // Somebody who leads some queues only is not told which trunks there are.
         let knows_trunks =

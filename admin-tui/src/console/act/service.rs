@@ -338,7 +338,6 @@ impl App {
         ))
     }
 
-    /// Plans to take a task off its list: nobody calls any more.
     pub(super) fn plan_drop_task(&self, target: &Target) -> Plan {
         let with = self.formatter("who", target);
         let order = WriteRequest::call(ops::task_drop(&target.id));

@@ -32,7 +32,6 @@ pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &T
     }
 }
 
-/// Asks for an answer. Those that fit what is typed are listed.
 pub fn input_prompt(
     canvas: &mut Canvas<'_>,
     area: Rect,

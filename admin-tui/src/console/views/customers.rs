@@ -36,7 +36,6 @@ pub static ANYONE: [Column; 4] = [
     left("STATUS", 10),
 ];
 
-/// Callers who gave up and were not reached since.
 pub fn abandoned(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unreached.iter().map(|caller| {
         let cells = vec![

@@ -164,7 +164,6 @@ fn value(look: &ViewContext<'_>, value: &CustomerValue) -> Vec<Line> {
     lines
 }
 
-/// How far the last look at all customers has come.
 fn sorting(look: &ViewContext<'_>) -> Option<Line> {
     let segments = &look.model.steps.segments;
     let sorting = segments.sorting.as_ref()?;

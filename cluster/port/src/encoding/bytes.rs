@@ -6,10 +6,6 @@ use std::fmt;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserializer, Serializer};
 
-/// Writes the field.
-///
-/// # Errors
-/// Those of `writer`.
 pub fn serialize<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Error> {
     if field.is_empty() {
         // MessagePack has two forms for no bytes. This one was always used.
@@ -18,10 +14,6 @@ pub fn serialize<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Err
     writer.serialize_bytes(field)
 }
 
-/// Reads the field.
-///
-/// # Errors
-/// Those of `reader`.
 pub fn deserialize<'de, R: Deserializer<'de>>(reader: R) -> Result<Vec<u8>, R::Error> {
     reader.deserialize_bytes(Whole)
 }

@@ -295,7 +295,6 @@ struct Container<'de> {
     source: Source<'de>,
 }
 
-/// Where the first token of each element or entry comes from.
 enum Source<'de> {
     Input,
     /// The encoder writes a sequence of `u8` as binary.

@@ -37,7 +37,6 @@ thread_local! {
     static DRAFT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Why bytes are not a record of the expected type.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 #[expect(
@@ -99,9 +98,6 @@ pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
 }
 
 /// The value that `bytes` hold, no more and no less.
-///
-/// # Errors
-/// [`EncodingError`] when they are not a value of this type.
 // Readers of rows are large. Without `inline(never)`, each crate that reads a row compiles them anew.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {

@@ -4,10 +4,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bytes;
 
-/// Writes the field.
-///
-/// # Errors
-/// Those of `writer`.
 pub fn serialize<W: Serializer>(field: &Option<Vec<u8>>, writer: W) -> Result<W::Ok, W::Error> {
     #[derive(Serialize)]
     #[serde(transparent)]
@@ -15,10 +11,6 @@ pub fn serialize<W: Serializer>(field: &Option<Vec<u8>>, writer: W) -> Result<W:
     field.as_deref().map(Whole).serialize(writer)
 }
 
-/// Reads the field.
-///
-/// # Errors
-/// Those of `reader`.
 pub fn deserialize<'de, R: Deserializer<'de>>(reader: R) -> Result<Option<Vec<u8>>, R::Error> {
     #[derive(Deserialize)]
     #[serde(transparent)]

@@ -173,9 +173,6 @@ pub fn scan(
 }
 
 /// The calls from `first` to `last` that have a case or a sales lead, and so may name a product.
-///
-/// # Errors
-/// SQLite's.
 pub fn calls_with_records(
     db: &Connection,
     first: CallId,
@@ -200,9 +197,6 @@ pub fn calls_with_records(
 }
 
 /// A customer's current segments.
-///
-/// # Errors
-/// SQLite's.
 pub fn segments(db: &Connection, customer: &CustomerId) -> Result<BTreeSet<String>> {
     let mut statement =
         db.prepare_cached("SELECT segment FROM customer_segments WHERE customer_id = ?")?;

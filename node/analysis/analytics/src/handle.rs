@@ -75,17 +75,11 @@ impl Analytics {
     }
 
     /// Begins a read transaction on the file as it is. Blocks.
-    ///
-    /// # Errors
-    /// If there is no readable file yet.
     pub fn read(&self) -> Result<Connection, CopyError> {
         Ok(self.sqlite.read()?.0)
     }
 
     /// Catches up, and begins a read transaction on the whole history. Blocks.
-    ///
-    /// # Errors
-    /// If the file is incomplete or fails.
     pub fn read_complete(&self) -> Result<Connection, CopyError> {
         let head = *self.cluster.journal_head().borrow();
         self.catch_up(limits::PURGE_WAIT)?;
@@ -117,9 +111,6 @@ impl Analytics {
     }
 
     /// Deletes the file, and starts its backfill. Blocks.
-    ///
-    /// # Errors
-    /// If it cannot be deleted.
     pub fn rebuild(&self) -> Result<(), CopyError> {
         let result = self
             .sqlite

@@ -34,9 +34,6 @@ pub struct RowsInProgress {
 
 impl Analytics {
     /// The rows that cover an instant, unscoped. Blocks.
-    ///
-    /// # Errors
-    /// If there is no readable file.
     pub fn in_progress_at(&self, at: TimeMs) -> Result<RowsInProgress, CopyError> {
         let snapshot = self.snapshot(CATCH_UP);
         let is_complete = snapshot.is_some();

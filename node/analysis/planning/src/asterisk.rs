@@ -68,9 +68,6 @@ pub struct CallLog {
 
 impl CallLog {
     /// Reads a log, recognised by its content; `None` for any other file. CDR times are in `zone`.
-    ///
-    /// # Errors
-    /// The file is unreadable or too large, or has an invalid line.
     pub fn read(
         source: &Source,
         options: &Options,
@@ -88,9 +85,6 @@ impl CallLog {
     }
 
     /// Checks that a queue has calls.
-    ///
-    /// # Errors
-    /// It has none.
     pub fn require_queue(&self, queue: &str) -> Result<(), Error> {
         let names = self.calls.iter().map(|call| call.queue.as_str());
         let names: BTreeSet<&str> = names.filter(|name| !name.is_empty()).collect();

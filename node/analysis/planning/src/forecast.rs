@@ -36,9 +36,6 @@ pub fn holiday_schema() -> Schema {
 }
 
 /// Reads a table of [`holiday_schema`].
-///
-/// # Errors
-/// The column is missing, or a date is invalid.
 pub fn read_holidays(table: &Table) -> Result<Holidays, Error> {
     table.require(&["date"])?;
     let mut holidays = Holidays::new();

@@ -40,9 +40,6 @@ pub struct Shift {
 
 impl Shift {
     /// Validates one entry.
-    ///
-    /// # Errors
-    /// Its length or activity is invalid.
     pub fn new(
         line: u64,
         agent: &str,
@@ -115,9 +112,6 @@ pub fn schema() -> Schema {
 }
 
 /// Reads and [`arrange`]s a table of [`schema`]. Times with a UTC offset are converted to `zone`.
-///
-/// # Errors
-/// A missing column, an invalid row or an overlap.
 pub fn read(table: &Table, zone: Option<&TimeZone>) -> Result<Vec<Shift>, Error> {
     table.require(&["agent"])?;
     if !table.has(GRID) && !table.has("shift") {

@@ -37,9 +37,6 @@ use self::report::Report;
 use self::scenario::Rehearsal;
 
 /// Runs the rehearsal, prints its summary and writes the HTML report.
-///
-/// # Errors
-/// An input file or option is invalid, or the report cannot be written.
 pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     options.check_report_path()?;
     let mut rehearsal = Rehearsal::read(options)?;

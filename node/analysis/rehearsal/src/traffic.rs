@@ -225,7 +225,6 @@ impl Traffic {
         self.forecast.is_some()
     }
 
-    /// Says how talk times and patience are drawn.
     pub fn assumptions(&self) -> [String; 2] {
         let count = |has: fn(&Record) -> bool| {
             self.list

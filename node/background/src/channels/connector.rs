@@ -122,9 +122,6 @@ impl Session {
     }
 
     /// The account's password or secret.
-    ///
-    /// # Errors
-    /// When it is not stored.
     pub fn secret(&self) -> Result<String, String> {
         secret(&self.context, &self.site, &self.id)
     }

@@ -53,9 +53,6 @@ pub struct Receipt {
 
 impl NewMessage {
     /// Commits the message, and returns the response body.
-    ///
-    /// # Errors
-    /// When it is invalid or was not committed.
     pub async fn store(self, context: &NodeContext, account: AccountId) -> Result<Value, ApiError> {
         for (field, value) in [("id", &self.id), ("from", &self.from)] {
             if value.trim().is_empty() || value.contains(char::is_control) {

@@ -44,17 +44,11 @@ impl SmtpSender {
     }
 
     /// Connects and logs in.
-    ///
-    /// # Errors
-    /// A provider fault.
     pub async fn check(&self) -> Result<(), Failure> {
         Box::pin(self.client.check(&self.config)).await
     }
 
     /// Returns once the server has accepted the message.
-    ///
-    /// # Errors
-    /// See [`Client::send`].
     pub async fn send(
         &self,
         email: OutboundEmail<'_>,

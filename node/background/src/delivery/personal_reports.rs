@@ -28,9 +28,6 @@ pub fn last_erasure(state: &State) -> u64 {
 }
 
 /// Marks a report before it is stored. An existing marker is merged, since its file may still be there.
-///
-/// # Errors
-/// The marker cannot be read or written.
 pub fn mark(
     folder: &Path,
     name: &str,
@@ -56,9 +53,6 @@ pub fn unmark(folder: &Path, name: &str) {
 
 /// Replaces each report that erasures have made stale with a notice, and returns their number. `current_facts` is called
 /// at most once.
-///
-/// # Errors
-/// That of `current_facts`, or a file cannot be read, deleted or written.
 pub fn delete_stale(
     paths: &[PathBuf],
     erasure: u64,

@@ -27,9 +27,6 @@ fn field_of(outcome: &str) -> String {
 }
 
 /// A row of figures: the fields of the interface, and one for each outcome.
-///
-/// # Errors
-/// It has no form in JSON.
 pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
     let mut row = serde_json::to_value(figures)?;
     // Calls enter queues only; what an agent is offered are offers.

@@ -97,9 +97,6 @@ enum Rows {
 
 impl Sheet {
     /// Begins the file at `path`. `name` is that of the table within a workbook.
-    ///
-    /// # Errors
-    /// Why it cannot be written.
     pub fn create(
         path: &Path,
         format: ReportFormat,
@@ -126,9 +123,6 @@ impl Sheet {
     }
 
     /// Adds a row for an object of the interface.
-    ///
-    /// # Errors
-    /// Why it cannot be written.
     pub fn add(&mut self, object: &Value) -> Result<(), String> {
         let zone = &self.zone;
         let cells = self.columns.iter().map(|column| {
@@ -145,9 +139,6 @@ impl Sheet {
     }
 
     /// Completes the file at `path`. A workbook gets a second table with these words about the first.
-    ///
-    /// # Errors
-    /// Why it cannot be written.
     pub fn finish(self, path: &Path, words: &[(String, String)]) -> Result<(), String> {
         match self.rows {
             Rows::Excel(excel) => excel.save(path, words).map_err(|why| why.to_string()),

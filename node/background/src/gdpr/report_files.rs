@@ -27,9 +27,6 @@ const TABLE: &str = "xl/worksheets/sheet1.xml";
 const BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// Takes these people out of all reports in the folder of this node. Returns how many files have changed.
-///
-/// # Errors
-/// When a file cannot be read or written.
 pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize> {
     let folder = report_dir(context);
     let erasure = last_erasure(&context.state.read());

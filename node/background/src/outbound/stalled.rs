@@ -55,7 +55,6 @@ impl Quiet {
     }
 }
 
-/// Raises the alarm for campaigns that stand still, for ever, as long as this node leads.
 pub(super) async fn watch(context: &NodeContext) {
     let (mut quiet, mut told) = (Quiet::default(), BTreeSet::<CampaignName>::new());
     let mut every = crate::ticker(limits::CAMPAIGN_IDLE_LOOK);

@@ -167,7 +167,6 @@ pub async fn report_crashes(conditions: NodeAlarms) {
     }
 }
 
-/// How the conditions differ from those reported last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Difference {
     None,

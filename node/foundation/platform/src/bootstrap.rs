@@ -94,9 +94,6 @@ pub fn ca_file(data: &Path) -> PathBuf {
 }
 
 /// Writes the admin token and the CA certificate into a new data directory.
-///
-/// # Errors
-/// The directory is not writable.
 pub fn write_access_files(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
     write_first_token(data, identity)?;
     write_authority(data, identity)
@@ -121,9 +118,6 @@ fn of_identity(error: &IdentityError) -> OperatorError {
 }
 
 /// The admin token that the file holds.
-///
-/// # Errors
-/// If the file cannot be read.
 pub fn read_token(data: &Path) -> Result<String, OperatorError> {
     let path = token_file(data);
     let text = std::fs::read_to_string(&path).map_err(|error| of_data(&path, &error))?;
@@ -131,9 +125,6 @@ pub fn read_token(data: &Path) -> Result<String, OperatorError> {
 }
 
 /// Writes the admin token, readable by the owner of the file only.
-///
-/// # Errors
-/// If the file cannot be written.
 pub fn write_token(data: &Path, token: &str) -> Result<(), OperatorError> {
     write_unless_there(&token_file(data), &format!("{token}\n"), 0o600)
 }
@@ -144,9 +135,6 @@ fn write_first_token(data: &Path, identity: &Identity) -> Result<(), OperatorErr
 }
 
 /// Writes the certificates of the trusted CAs to `ca.pem`.
-///
-/// # Errors
-/// If the file cannot be written.
 pub fn write_authority(data: &Path, identity: &Identity) -> Result<(), OperatorError> {
     write_unless_there(&ca_file(data), &ca_bundle(identity), 0o644)
 }
@@ -157,9 +145,6 @@ pub fn ca_bundle(identity: &Identity) -> String {
 }
 
 /// Writes the URLs of the nodes beside the token. The command line on this machine asks them when this node is dead.
-///
-/// # Errors
-/// The data folder cannot be written.
 pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), OperatorError> {
     let text = format!("{}\n", urls.join("\n"));
     write_unless_there(

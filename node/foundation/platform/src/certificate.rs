@@ -122,9 +122,6 @@ impl ResolvesClientCert for Certificate {
 
 impl Certificate {
     /// The certificate for HTTPS of a node that is served at these addresses.
-    ///
-    /// # Errors
-    /// It cannot be made; the text says why.
     pub fn for_https(
         keyring: impl Into<Keyring>,
         addresses: &[IpAddr],
@@ -146,9 +143,6 @@ impl Certificate {
     /// The certificate for SIP over TLS and for secure WebSockets. `names` gives the addresses and host
     /// names under which phones know the exchange, separated by spaces. As long as the files of `tls`
     /// cannot be used, phones get one of the cluster's CA.
-    ///
-    /// # Errors
-    /// It cannot be made; the text says why.
     pub fn for_sip(
         keyring: impl Into<Keyring>,
         names: impl Fn() -> String + Send + Sync + 'static,

@@ -35,7 +35,6 @@ const STORE_WRITES: usize = 32;
 /// Descriptors that can be closed last: those of the sockets for neighbours, in IPv4 and IPv6.
 const CLOSED_LAST: usize = 2;
 
-/// How many descriptors each part may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FdBudget {
     /// All descriptors of the process.
@@ -141,7 +140,6 @@ pub fn move_to_low_fd(descriptor: OwnedFd) -> OwnedFd {
     }
 }
 
-/// Raises an alarm if this process may open few files.
 pub fn alarm_if_low(conditions: &NodeAlarms) {
     let FdBudget {
         limit,

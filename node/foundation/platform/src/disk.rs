@@ -43,9 +43,6 @@ pub struct DiskSpace {
 
 impl DiskSpace {
     /// The room where `folder` is.
-    ///
-    /// # Errors
-    /// If the system does not say.
     pub fn measure(folder: &Path) -> io::Result<Self> {
         let told = statvfs(folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(told.fragment_size());
@@ -161,9 +158,6 @@ fn write_only(path: &Path) -> io::Result<File> {
 /// Tests whether the disk of a data folder takes what a node writes when it starts. A folder
 /// that is missing or not readable is not the disk's fault: the part that opens it reports
 /// that.
-///
-/// # Errors
-/// The reason, as a text for an operator.
 pub fn check_writable(folder: &Path) -> Result<(), String> {
     let Ok(room) = DiskSpace::measure(folder) else {
         return Ok(());

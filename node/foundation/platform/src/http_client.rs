@@ -108,9 +108,6 @@ impl Client {
     }
 
     /// Like [`Self::send_as`], with a binary body.
-    ///
-    /// # Errors
-    /// As [`Self::send_as`].
     pub fn send_bytes(
         &self,
         url: &str,
@@ -281,9 +278,6 @@ pub fn roots<'a>(authorities: &'a [CertificateDer<'a>]) -> &'a [CertificateDer<'
 }
 
 /// TLS settings with the same trust store, for protocols other than HTTP.
-///
-/// # Errors
-/// When the crypto provider supports no TLS version.
 pub fn tls_config(authorities: &[CertificateDer<'_>]) -> Result<rustls::ClientConfig, String> {
     let mut store = rustls::RootCertStore::empty();
     match roots(authorities) {
@@ -313,9 +307,6 @@ fn tls(authorities: &[CertificateDer<'_>]) -> TlsConfig {
 }
 
 /// Parses a JSON response, ignoring a byte order mark (RFC 8259 §8.1).
-///
-/// # Errors
-/// The position of the syntax error.
 pub fn parse_json(body: &[u8]) -> Result<serde_json::Value, String> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     serde_json::from_slice(body).map_err(|why| format!("invalid JSON response: {why}"))
@@ -334,9 +325,6 @@ pub fn describe_error(why: &ureq::Error) -> String {
 }
 
 /// The certificates in a PEM text.
-///
-/// # Errors
-/// Why it cannot be read.
 pub fn parse_ca_certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
     let certificates = certificates.collect::<Result<Vec<_>, _>>();

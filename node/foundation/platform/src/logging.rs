@@ -175,9 +175,6 @@ pub fn reopen() {
 
 /// Takes telephone numbers out of what was logged so far. `is_meant` says which ones. The rest of each line stays.
 /// Older files may have whole numbers although this process writes none.
-///
-/// # Errors
-/// When a file cannot be read or written.
 pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
     let Some(log) = CURRENT.get() else {
         return Ok(());

@@ -126,7 +126,6 @@ impl Mask {
         }
     }
 
-    /// The same for somebody who wants to be shown no more than this.
     pub fn at_most(mut self, shows: PrivacyLevel) -> Self {
         self.shows = self.shows.max(shows);
         self

@@ -146,18 +146,12 @@ impl Archive {
     }
 
     /// Stores an object durably.
-    ///
-    /// # Errors
-    /// The store is unavailable, or refuses it.
     pub async fn put(self: &Arc<Self>, name: &str, content: Vec<u8>) -> io::Result<()> {
         self.blocking(name, move |backend, name| backend.put(name, &content))
             .await
     }
 
     /// Reads an object and verifies its checksum.
-    ///
-    /// # Errors
-    /// The store is unavailable, or the object is missing or corrupt.
     pub async fn get(self: &Arc<Self>, object: &ArchiveObject) -> io::Result<Vec<u8>> {
         let (bytes, checksum) = (object.bytes, object.blake3.clone());
         self.blocking(&object.name, move |backend, name| {
@@ -174,9 +168,6 @@ impl Archive {
     }
 
     /// Deletes an object with all its versions, if it exists. See [`LOCKED`] and [`HIDDEN`].
-    ///
-    /// # Errors
-    /// The store is unavailable, or refuses it.
     pub async fn delete(self: &Arc<Self>, name: &str) -> io::Result<()> {
         self.blocking(name, Backend::delete).await
     }

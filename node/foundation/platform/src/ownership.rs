@@ -23,9 +23,6 @@ pub struct Owner {
 impl Owner {
     /// The user that runs the daemon of this node file: the one named; or, for the node file of the
     /// package's service, the package's own.
-    ///
-    /// # Errors
-    /// If there is no user with the given name.
     pub fn for_daemon(
         config: &NodeConfig,
         named: Option<&str>,
@@ -38,9 +35,6 @@ impl Owner {
     }
 
     /// The user with this name, or with numbers such as `1001:1001`.
-    ///
-    /// # Errors
-    /// If there is no such user.
     pub fn from_name(name: &str) -> Result<Self, OperatorError> {
         let users = std::fs::read_to_string(USERS).unwrap_or_default();
         Self::find(name, &users).ok_or_else(|| {
@@ -72,9 +66,6 @@ impl Owner {
 
     /// Gives the data folder and the log to this user. The folder of the log is made if it is
     /// missing; one with other files in it, such as `/var/log`, stays as it is.
-    ///
-    /// # Errors
-    /// If this process may not do that.
     pub fn chown_files(self, config: &NodeConfig) -> Result<(), OperatorError> {
         let failed = |path: &Path, error: &io::Error| {
             let next = "run this command as root";
@@ -91,9 +82,6 @@ impl Owner {
 
     /// Gives the directory `to` the permissions of `from`. As root, also gives it and its contents to the
     /// owner of `from`.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn copy_permissions(from: &Path, to: &Path) -> io::Result<()> {
         use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
@@ -108,9 +96,6 @@ impl Owner {
     }
 
     /// As root, continues as the owner of `directory`. Call it before starting any thread.
-    ///
-    /// # Errors
-    /// The directory is missing, or the system refuses.
     pub fn switch_to_owner(directory: &Path) -> Result<(), OperatorError> {
         use rustix::process::{Gid, Uid, geteuid};
         use std::os::unix::fs::MetadataExt;

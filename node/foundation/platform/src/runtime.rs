@@ -38,17 +38,11 @@ pub struct SideRuntime {
 
 impl SideRuntime {
     /// A runtime with threads of this name, one for four processors.
-    ///
-    /// # Errors
-    /// A [`OperatorError`] if the system refuses it.
     pub fn new(name: &str) -> Result<Self, OperatorError> {
         Self::with(&mut Builder::new_multi_thread(), name)
     }
 
     /// The same for requests and jobs: all its threads, including the blocking pool, are [`strict`].
-    ///
-    /// # Errors
-    /// As [`SideRuntime::new`].
     pub fn strict(name: &str) -> Result<Self, OperatorError> {
         Self::with(
             Builder::new_multi_thread().on_thread_start(strict::enable),

@@ -82,7 +82,6 @@ struct Manager {
     said: Mutex<Said>,
 }
 
-/// The messages sent so far, as far as the next ones depend on them.
 #[derive(Default)]
 struct Said {
     /// The duties that have turned since the last sign of life.

@@ -97,9 +97,6 @@ impl<'t> TomlSource<'t> {
     }
 
     /// Parses the text into its root section's entries.
-    ///
-    /// # Errors
-    /// A [`OperatorError`] with the syntax code and the line.
     pub fn parse(&self) -> Result<Spanned<DeTable<'t>>, OperatorError> {
         DeTable::parse(self.text).map_err(|error| {
             let offset = error.span().map(|span: Range<usize>| span.start);
@@ -110,9 +107,6 @@ impl<'t> TomlSource<'t> {
     }
 
     /// Refuses overrides whose key was never read.
-    ///
-    /// # Errors
-    /// A [`OperatorError`] that names the variable and the nearest known name.
     pub fn finish(&self) -> Result<(), OperatorError> {
         let Some(unused) = self.overrides.iter().find(|one| !one.used.get()) else {
             return Ok(());
@@ -229,9 +223,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A sub-table such as `[node]`.
-    ///
-    /// # Errors
-    /// When the key is not a table.
     pub fn section(&mut self, key: &'static str) -> Result<Option<Section<'d, 't>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
@@ -249,9 +240,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// The entries of an array of tables such as `[[queue]]`.
-    ///
-    /// # Errors
-    /// When the key is something else.
     pub fn sections(&mut self, key: &'static str) -> Result<Vec<Section<'d, 't>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(Vec::new());
@@ -280,10 +268,6 @@ impl<'d, 't> Section<'d, 't> {
         Ok(sections)
     }
 
-    /// A text.
-    ///
-    /// # Errors
-    /// When the value is something else.
     pub fn text(&mut self, key: &'static str) -> Result<Option<Located<String>>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
@@ -295,9 +279,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A text that must be there.
-    ///
-    /// # Errors
-    /// When it is missing or of another type.
     pub fn required(&mut self, key: &'static str) -> Result<Located<String>, OperatorError> {
         self.text(key)?.ok_or_else(|| {
             OperatorError::new(
@@ -310,9 +291,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A whole number within `range`.
-    ///
-    /// # Errors
-    /// When it is of another type or out of range.
     pub fn number(
         &mut self,
         key: &'static str,
@@ -340,9 +318,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A percentage with at most one decimal, in thousandths.
-    ///
-    /// # Errors
-    /// When it is of another type or out of range.
     pub fn permille(&mut self, key: &'static str) -> Result<Option<u64>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
@@ -365,9 +340,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A table of names with whole numbers within `range`, such as `skills = {lang = 3}`.
-    ///
-    /// # Errors
-    /// When it is something else, or a number is out of range.
     pub fn levels(
         &mut self,
         key: &'static str,
@@ -395,9 +367,6 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// A table of names with texts, such as `keys = {1 = "queue:main"}`.
-    ///
-    /// # Errors
-    /// When it is something else.
     pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, OperatorError> {
         let wanted = format!("{key} = {{name = \"…\", …}}");
         let mut texts = Vec::new();
@@ -410,10 +379,6 @@ impl<'d, 't> Section<'d, 't> {
         Ok(texts)
     }
 
-    /// True or false.
-    ///
-    /// # Errors
-    /// When the value is something else.
     pub fn flag(&mut self, key: &'static str) -> Result<Option<bool>, OperatorError> {
         let Some(found) = self.entry(key) else {
             return Ok(None);
@@ -424,10 +389,6 @@ impl<'d, 't> Section<'d, 't> {
         }
     }
 
-    /// A list of texts.
-    ///
-    /// # Errors
-    /// When the value or an item is something else.
     pub fn texts(
         &mut self,
         key: &'static str,
@@ -479,17 +440,11 @@ impl<'d, 't> Section<'d, 't> {
     }
 
     /// Refuses the keys that were never read.
-    ///
-    /// # Errors
-    /// A [`OperatorError`] that names the first unknown key and the nearest known one.
     pub fn finish(mut self) -> Result<(), OperatorError> {
         self.allow_only([])
     }
 
     /// Refuses the keys that were not read so far and are none of `names`.
-    ///
-    /// # Errors
-    /// As for [`Section::finish`].
     pub fn allow_only(
         &mut self,
         names: impl IntoIterator<Item = &'static str>,

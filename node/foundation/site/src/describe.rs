@@ -639,7 +639,6 @@ fn unfinished(site: &Site) -> Vec<String> {
     found
 }
 
-/// Places to look something up that no flow uses.
 fn unused_look_ups(site: &Site) -> Vec<String> {
     let steps = site.flows.values().flat_map(|flow| &flow.steps);
     let used = steps.filter_map(|step| match step {

@@ -210,7 +210,6 @@ fn numbers_of(rate: &RateSpec) -> String {
     rate.prefix.clone()
 }
 
-/// Adds the lines for what agents see beside a call.
 fn of_workplaces(diff: &mut Diff<'_>) {
     let (own, others) = (&diff.before.workplace, &diff.new.workplace);
     diff.set("outcome", |site| &site.workplace.outcomes);

@@ -51,9 +51,6 @@ pub struct Draft {
 
 impl Draft {
     /// Opens a stored version.
-    ///
-    /// # Errors
-    /// The text is not TOML.
     pub fn new(site: Arc<Site>, text: &str) -> Result<Self, OperatorError> {
         let document = text.parse::<DocumentMut>();
         Ok(Self {
@@ -74,9 +71,6 @@ impl Draft {
     }
 
     /// Applies one edit. `uploads` are the files that its values may refer to.
-    ///
-    /// # Errors
-    /// An unknown section, object or key, or a value of the wrong type.
     pub fn apply(&mut self, edit: &SiteEdit, uploads: &Files) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         let name = identity::normalise(section, &edit.name)?;

@@ -153,7 +153,6 @@ pub(super) fn caller_id(text: &str, place: &str) -> Result<String, OperatorError
         })
 }
 
-/// The same number without blanks and other signs.
 fn unspaced(text: Located<String>) -> Located<String> {
     let digits = numbering::strip_separators(&text.value);
     Located {

@@ -397,7 +397,6 @@ impl SiteReader<'_> {
     }
 }
 
-/// Refuses more fields than a customer or record can have.
 pub(super) fn check_field_count(
     fields: &[FieldSpec],
     name: &Located<String>,

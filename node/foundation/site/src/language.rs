@@ -44,7 +44,6 @@ pub(super) const LANGUAGE: &[NameKey] = &[
 /// The meaning of the `language` keys.
 pub(super) const MEANING: &str = "system prompt language: `en`, `zh`, `de` or a `[[language]]`";
 
-/// The words of a language as they were read, before any of them was spoken.
 pub(super) struct PromptSetSource {
     /// The folder, as the site names it; `None` for one of the program.
     path: Option<String>,

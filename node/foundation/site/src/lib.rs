@@ -149,9 +149,6 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
 
 /// Reads a site. `file` is its name for messages. `attachments` are the files it refers to, by
 /// the path written in it.
-///
-/// # Errors
-/// The first mistake found, with file and line.
 pub fn read(
     file: &str,
     text: &str,
@@ -162,9 +159,6 @@ pub fn read(
 
 /// Like [`read`], for an exchange that has these imported extensions: they stay, and the text
 /// may refer to them.
-///
-/// # Errors
-/// The first mistake found, with file and line.
 pub fn read_with_imports(
     file: &str,
     text: &str,
@@ -175,9 +169,6 @@ pub fn read_with_imports(
 }
 
 /// Like [`read_with_imports`], but tells every mistake.
-///
-/// # Errors
-/// The mistakes found, each with file and line.
 pub fn read_collecting_errors(
     file: &str,
     text: &str,
@@ -189,9 +180,6 @@ pub fn read_collecting_errors(
 
 /// Like [`read_collecting_errors`], for a site that callers will hear: its texts are spoken. The other functions give
 /// them a sound that stands for it.
-///
-/// # Errors
-/// The mistakes found, each with file and line.
 pub fn read_with_tts(
     file: &str,
     text: &str,

@@ -397,7 +397,6 @@ pub(super) fn all_limits(site: &Site) -> impl Iterator<Item = &LimitSpec> {
     extensions.chain(clients).chain(trunks)
 }
 
-/// Numbers that extensions may call outside, in words.
 pub(super) fn describe_allowed(site: &Site) -> String {
     if site.tariff.numbers.is_empty() {
         return "extensions may call any external number, including premium-rate numbers: this site \
@@ -449,7 +448,6 @@ fn opened(rules: &[NumberRule]) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(",").replace(',', ", "))
 }
 
-/// Why extensions may not call this closed number outside, in words.
 pub fn barring_reason(site: &Site, number: &str) -> &'static str {
     let number = site.normalize_number(number);
     let begins = |beginning: &str| number.starts_with(beginning);

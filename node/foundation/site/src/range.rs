@@ -7,9 +7,6 @@ use crate::limits;
 const RANGES_NAMED: usize = 8;
 
 /// The names of a range, in order.
-///
-/// # Errors
-/// The mistake, as a text.
 pub fn expand(range: &str) -> Result<Vec<String>, String> {
     // Other signs for "to" would make one name of the whole text.
     if let Some(sign) = ["..", "…", "–", "—"]

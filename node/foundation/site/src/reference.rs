@@ -475,7 +475,6 @@ fn customers(doc: &mut Reference) {
     );
 }
 
-/// The sections about what agents see beside a call.
 fn workplace(doc: &mut Reference) {
     doc.section(
         "[[outcome]]",

@@ -12,7 +12,6 @@ use strowger_platform::toml_reader::Located;
 use super::read::SiteReader;
 use crate::limits;
 
-/// Refuses a sound for which there is no room beside the others of the site.
 pub(super) fn check_total_size(others: usize, own: usize) -> Result<(), String> {
     let (all, most) = (others.saturating_add(own), limits::SITE_SOUNDS_BYTES_MAX);
     if all <= most {
@@ -83,9 +82,6 @@ impl SiteReader<'_> {
 }
 
 /// Decodes an audio file that is uploaded outside a site.
-///
-/// # Errors
-/// The format is unsupported, or the file is damaged.
 pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
     Clip::from_named_file(name, bytes).map_err(|error| {
         OperatorError::new(

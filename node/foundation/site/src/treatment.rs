@@ -275,7 +275,6 @@ pub(super) fn ineffective_key_warnings(queue: &QueueSpec, part: &Part<'_, '_>) -
 }
 
 impl SiteReader<'_> {
-    /// Checks the targets of all ways out, after all queues were read.
     pub(super) fn check_exit_targets(&self) -> Result<(), OperatorError> {
         for way in &self.ways {
             self.queue_named(&way.value, &way.place)?;

@@ -250,9 +250,6 @@ fn choices<T: PartialEq>(
 }
 
 /// Reads a number, `pass`, `fixed:NUMBER`, `strip:N`, `prepend:DIGITS` or `strip:N prepend:DIGITS`.
-///
-/// # Errors
-/// Anything else, with its line.
 fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     let is_number = |digits: &str| {
         let letters = |one: char| one.is_ascii_digit() || "+*#".contains(one);

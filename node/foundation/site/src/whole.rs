@@ -119,7 +119,6 @@ pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>
     Ok(addresses)
 }
 
-/// Why no machine could ever have this address, or no phone would reach it there.
 pub(super) fn unusable_reason(address: IpAddr) -> Option<&'static str> {
     let v4 = match address {
         IpAddr::V4(v4) => v4,

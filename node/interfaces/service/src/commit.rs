@@ -81,9 +81,6 @@ pub async fn wait_applied(
 /// A row that a change has written, once this node has applied it too: the leader may have answered before. `None` if
 /// that takes too long, or if somebody has removed the row meanwhile. Report that as [`outcome_unknown`]: a 404 would
 /// tell the client that its change failed.
-///
-/// # Errors
-/// The rows cannot be read.
 pub async fn wait_stored<T: Send + 'static>(
     context: &NodeContext,
     read: impl Fn(&dyn RowsRead) -> Option<T> + Clone + Send + 'static,

@@ -37,9 +37,6 @@ impl NodeContext {
 
     /// Refuses a search by number to a bearer who is not shown whole numbers: with enough searches, the hidden digits
     /// would come out.
-    ///
-    /// # Errors
-    /// [`code::FORBIDDEN`].
     pub fn permit_number_search(&self) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         if bearer.mask.shows_numbers() {
@@ -50,9 +47,6 @@ impl NodeContext {
     }
 
     /// The same for names.
-    ///
-    /// # Errors
-    /// [`code::FORBIDDEN`].
     pub fn permit_name_search(&self) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         if !bearer.mask.hides_names() {

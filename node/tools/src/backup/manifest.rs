@@ -84,9 +84,6 @@ fn newer(path: &Path, what: String) -> OperatorError {
 
 impl Manifest {
     /// Writes the manifest into the folder of its backup, synced.
-    ///
-    /// # Errors
-    /// The system's error.
     pub fn write(&self, folder: &Path) -> std::io::Result<()> {
         let sealed = Sealed {
             blake3: hash_of(self),
@@ -115,9 +112,6 @@ impl Manifest {
     }
 
     /// Reads and checks only the manifest.
-    ///
-    /// # Errors
-    /// As [`Manifest::verify`].
     pub fn read(folder: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read_any_level(folder)?;
         if RowsFile::is_postcard(&folder.join("rows")) {

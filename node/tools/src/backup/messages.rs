@@ -18,9 +18,6 @@ use super::manifest::Manifest;
 pub(super) type SampleCounts = BTreeMap<RecordingId, u64>;
 
 /// Puts the sound of all messages in a backup into the data folder of a node.
-///
-/// # Errors
-/// A file cannot be read or written.
 pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<SampleCounts> {
     let store = Store::new(data);
     let mut restored = SampleCounts::new();

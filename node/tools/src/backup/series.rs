@@ -44,9 +44,6 @@ pub fn list_retained(folder: &Path, keep: u16) -> Vec<RetainedBackup> {
 }
 
 /// Removes all but the newest `keep` backups, and what was left by those that were broken off.
-///
-/// # Errors
-/// A folder cannot be read or removed.
 pub fn prune(folder: &Path, keep: usize, newest: &Path) -> io::Result<()> {
     let mut whole = Vec::new();
     for entry in std::fs::read_dir(folder)? {

@@ -49,9 +49,6 @@ pub(super) struct Shift {
 }
 
 /// Loads the history unless an earlier start has done so.
-///
-/// # Errors
-/// The cluster's refusal.
 pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClientError> {
     if api
         .responds_ok(ops::cdr_show(&CallId(1).to_string()).target())

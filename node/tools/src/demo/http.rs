@@ -20,7 +20,6 @@ pub(super) struct DemoClient {
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DemoClientError {
-    /// The node cannot be reached or did not answer in time.
     #[error("{0} is unreachable: {1}")]
     Unreachable(SocketAddr, String),
     #[error("{}: {}", .1.code, .1.what)]

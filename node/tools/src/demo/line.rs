@@ -64,9 +64,6 @@ pub(super) struct Line {
 
 impl Line {
     /// Opens the sockets.
-    ///
-    /// # Errors
-    /// [`PhoneError`] when an address is taken.
     pub(super) async fn open(spec: LineSpec) -> Result<Self, PhoneError> {
         let voice = ToneSender::open(spec.ip, spec.hz).await.map_err(|source| {
             let address = SocketAddr::new(spec.ip, 0);
@@ -87,9 +84,6 @@ impl Line {
     }
 
     /// A line for one call of a phone that has several at once. `spec` says who calls, and the first server is used.
-    ///
-    /// # Errors
-    /// The system's error when there is no socket for the sound.
     pub(super) async fn from_phone(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
         let voice = ToneSender::open(spec.ip, spec.hz).await?;
         let server = spec.servers.first().copied();
@@ -350,9 +344,6 @@ pub(super) fn reject_busy(invite: IncomingInvite) {
 }
 
 /// Opens the signalling of a phone, towards one of its servers.
-///
-/// # Errors
-/// [`PhoneError`] when an address is taken.
 pub(super) fn open_phone(
     spec: &LineSpec,
     server: usize,

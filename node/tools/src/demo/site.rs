@@ -67,18 +67,11 @@ pub(super) struct DemoSite {
 }
 
 impl DemoSite {
-    /// The sample.
-    ///
-    /// # Errors
-    /// `SW02xx` if the built-in sample is wrong.
     pub(super) fn sample() -> Result<Self, OperatorError> {
         Self::with_sample_files(SAMPLE.to_owned())
     }
 
     /// The sample with e-mail and an external CRM. Fax is optional, since a line without its packages raises an alarm.
-    ///
-    /// # Errors
-    /// `SW02xx` if the built-in sample is wrong.
     pub(super) fn sample_with_integrations(has_fax: bool) -> Result<Self, OperatorError> {
         Self::with_sample_files([SAMPLE, INTEGRATIONS, if has_fax { FAX } else { "" }].concat())
     }
@@ -90,9 +83,6 @@ impl DemoSite {
     }
 
     /// A site file with the files it names, relative to it.
-    ///
-    /// # Errors
-    /// `SW02xx` with file and line.
     pub(super) fn load(path: &Path) -> Result<Self, OperatorError> {
         let file = path.display().to_string();
         let text = fs::read_to_string(path).map_err(|error| {
@@ -173,9 +163,6 @@ impl DemoSite {
     }
 
     /// Adds the customers of the sample, with everything that belongs to them. A site of the operator's own gets none.
-    ///
-    /// # Errors
-    /// The exchange does not take them.
     pub(super) async fn add_customers(&self, api: &DemoClient) -> Result<(), DemoClientError> {
         if !self.is_sample() {
             return Ok(());

@@ -32,9 +32,6 @@ pub(super) struct ToneSender {
 
 impl ToneSender {
     /// Audio at any port of `ip`: a tone of `hz` with its third.
-    ///
-    /// # Errors
-    /// The system's error.
     pub(super) async fn open(ip: IpAddr, hz: u16) -> std::io::Result<Self> {
         let socket = UdpSocket::bind((ip, 0)).await?;
         let address = socket.local_addr()?;

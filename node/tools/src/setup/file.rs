@@ -64,9 +64,6 @@ impl NodeFile {
     }
 
     /// Returns `done`. After a failure a new file is removed, so that the command can be repeated.
-    ///
-    /// # Errors
-    /// That of `done`.
     pub fn remove_on_error<T>(&self, done: Result<T, OperatorError>) -> Result<T, OperatorError> {
         if done.is_err() && self.is_new {
             let _ = std::fs::remove_file(&self.config.file);
@@ -97,9 +94,6 @@ impl NodeFile {
     }
 
     /// Writes the number of this node into a new file.
-    ///
-    /// # Errors
-    /// The file cannot be written.
     pub fn set_number(&mut self, number: u64) -> Result<(), OperatorError> {
         if !self.is_new || self.config.id == number {
             return Ok(());

@@ -74,9 +74,6 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
 }
 
 /// Joins the cluster of `token`. A new node file gets the number that the cluster gives.
-///
-/// # Errors
-/// As [`init`]; or the token is refused, or nobody answers.
 pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), OperatorError> {
     let mut file = NodeFile::open(options)?;
     if witness {

@@ -39,9 +39,6 @@ enum Invalid {
 }
 
 /// Parses one phone number. Labels and extensions are dropped.
-///
-/// # Errors
-/// A message with the text, the cause and the remedy.
 pub fn parse(numbering: &Numbering, text: &str) -> Result<E164, String> {
     parse_text(numbering, text).map_err(|invalid| {
         let text: String = text.chars().take(40).collect();

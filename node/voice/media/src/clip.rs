@@ -28,25 +28,16 @@ impl std::fmt::Debug for Clip {
 impl Clip {
     /// Decodes WAV, AIFF, FLAC, MP3, M4A (AAC-LC, ALAC) or Ogg (Vorbis, Opus). Encoder delay and
     /// padding are trimmed from MP3 and Ogg, so that music loops without a gap.
-    ///
-    /// # Errors
-    /// The file is corrupt, too long or in an unsupported format.
     pub fn from_file(bytes: &[u8]) -> Result<Self, ClipError> {
         Self::from_named_file("", bytes)
     }
 
     /// Like [`Clip::from_file`], plus Asterisk's headerless formats by the extension of `name`.
-    ///
-    /// # Errors
-    /// The file is corrupt, too long or in an unsupported format.
     pub fn from_named_file(name: &str, bytes: &[u8]) -> Result<Self, ClipError> {
         decode::read(name, bytes).map(Self::from_pcm)
     }
 
     /// Decodes stored audio, which is always WAV.
-    ///
-    /// # Errors
-    /// The file is not a valid WAV file.
     pub fn from_wav(bytes: &[u8]) -> Result<Self, ClipError> {
         if !bytes.starts_with(b"RIFF") {
             return Err(decode::damaged_error(0, 1, "not a WAV file"));

@@ -218,7 +218,6 @@ pub(crate) fn sample_count(codec: Codec, payload: &[u8]) -> usize {
     }
 }
 
-/// Copies a payload as it is, as far as both go. Returns the number of bytes.
 pub(crate) fn copy_payload(from: &[u8], to: &mut [u8]) -> usize {
     let length = from.len().min(to.len());
     if let (Some(to), Some(from)) = (to.get_mut(..length), from.get(..length)) {

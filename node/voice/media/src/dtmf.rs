@@ -60,7 +60,6 @@ impl DigitSender {
         true
     }
 
-    /// True while there is something to send or a pause to keep.
     pub(crate) fn is_busy(&self) -> bool {
         self.present.is_some() || self.pause > 0 || !self.waiting.is_empty()
     }

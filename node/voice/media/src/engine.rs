@@ -107,9 +107,6 @@ impl std::fmt::Debug for Engine {
 
 impl Engine {
     /// Starts the worker threads.
-    ///
-    /// # Errors
-    /// A configuration that cannot work, or a system out of threads or descriptors.
     pub fn start(config: EngineConfig) -> Result<(Self, EventReceiver), StartError> {
         let in_kernel = config.in_kernel;
         let (engine, events, workers) = Self::assemble(config, None)?;
@@ -205,9 +202,6 @@ impl Engine {
     }
 
     /// As [`Engine::open`]; a leg with an urgent need gets one of the last ports too.
-    ///
-    /// # Errors
-    /// As [`Engine::open`].
     pub fn open_with_priority(
         &self,
         leg: NewLeg,
@@ -239,9 +233,6 @@ impl Engine {
 
     /// Opens a leg on a given even port, for a call taken over together with its ports. The machine
     /// need not have the address yet: packets arrive from when it has.
-    ///
-    /// # Errors
-    /// As [`Engine::open`], and `PortInUse` or `PortOutOfRange`.
     pub fn open_at(&self, leg: NewLeg, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
         self.inner.directory.lock().place(leg)?;
         // Without the lock, so that several threads can open the legs of a takeover.
@@ -272,9 +263,6 @@ impl Engine {
 
     /// Keeps ports of an address for a minute, for legs that will be opened at them. Other legs
     /// get these ports only when no other is left.
-    ///
-    /// # Errors
-    /// `TooManyAddresses`.
     pub fn reserve_ports(
         &self,
         local: IpAddr,
@@ -285,9 +273,6 @@ impl Engine {
 
     /// Sets what offer and answer agreed for a leg; may be called again at any time (hold,
     /// re-INVITE). After a new `remote` the source of the phone's audio is learnt anew.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `PayloadType`, `Stopped`.
     pub fn configure(&self, leg: LegKey, media: LegMedia) -> Result<(), MediaError> {
         self.configure_with_srtp(leg, media, None)
     }
@@ -295,9 +280,6 @@ impl Engine {
     /// The same for a leg whose packets are encrypted with these keys (SRTP). As long as a key stays the same,
     /// its streams go on. With a new one of ours, or after the leg has come from another machine, another
     /// stream begins.
-    ///
-    /// # Errors
-    /// As [`Engine::configure`].
     pub fn configure_with_srtp(
         &self,
         leg: LegKey,
@@ -338,9 +320,6 @@ impl Engine {
     /// ([`Event::RolledOver`]). Without that nothing of them can be read later than 22 minutes after the
     /// first packet.
     ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
-    ///
     /// [`Event::RolledOver`]: crate::Event::RolledOver
     pub fn restore_rollovers(
         &self,
@@ -353,18 +332,12 @@ impl Engine {
     /// Says what was agreed with a far end that is a browser, beside [`Engine::configure`]. From then on only
     /// encrypted sound counts, and the browser itself says where it wants it. When the keys are agreed,
     /// [`Event::Secured`](crate::Event::Secured) names them. May be called again at any time.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn connect_webrtc(&self, leg: LegKey, agreed: WebRtcParams) -> Result<(), MediaError> {
         self.surely(leg, Command::Browser(leg, Box::new(agreed)))
     }
 
     /// Relays between two legs, both ways; ends any bridge either had, and any mix either received.
     /// Mixes with one of them as a source go on.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `SameLeg`, `Stopped`.
     pub fn bridge(&self, a: LegKey, b: LegKey) -> Result<(), MediaError> {
         if a == b {
             return Err(MediaError::SameLeg(a));
@@ -389,17 +362,11 @@ impl Engine {
     ///
     /// Audio is later than in a bridge by about 50 ms, because each source has a jitter buffer. The
     /// legs of a mix may be with different workers, so none of them is moved.
-    ///
-    /// # Errors
-    /// `UnknownLeg` if the leg that is to receive the mix is not open, `Stopped`.
     pub fn mix(&self, leg: LegKey, sources: &[LegKey]) -> Result<(), MediaError> {
         self.set_mix(leg, sources.iter().copied().filter(|source| *source != leg))
     }
 
     /// Sends a leg its own audio, as a mix with one source.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn echo(&self, leg: LegKey) -> Result<(), MediaError> {
         self.set_mix(leg, std::iter::once(leg))
     }
@@ -449,34 +416,22 @@ impl Engine {
 
     /// Ends the bridge of a leg, for both sides, and the mix that it receives. Does nothing to a
     /// leg without either. Mixes with this leg as a source go on.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn unbridge(&self, leg: LegKey) -> Result<(), MediaError> {
         self.surely(leg, Command::Unbridge(leg))
     }
 
     /// Connects an unbridged leg to a fax modem for the rest of its life. The link must be non-blocking.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn attach_modem(&self, leg: LegKey, link: Arc<UnixDatagram>) -> Result<(), MediaError> {
         self.surely(leg, Command::Modem(leg, link))
     }
 
     /// Connects an unbridged leg to a voice bot, or disconnects it.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn stream(&self, leg: LegKey, duplex: Option<Duplex>) -> Result<(), MediaError> {
         self.surely(leg, Command::Stream(leg, duplex.map(Box::new)))
     }
 
     /// Plays a clip to a leg instead of its bridge or mix, or of what it was playing. The first
     /// packet leaves within 20 ms.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Overloaded`, `Stopped`.
     pub fn play(
         &self,
         leg: LegKey,
@@ -496,17 +451,11 @@ impl Engine {
     }
 
     /// Plays music until stopped; the same as `play` with [`Repeat::Loop`] and token 0.
-    ///
-    /// # Errors
-    /// As [`Engine::play`].
     pub fn hold_music(&self, leg: LegKey, clip: Arc<Clip>) -> Result<(), MediaError> {
         self.play(leg, clip, Repeat::Loop, PlayToken::default())
     }
 
     /// Plays a tone for so many milliseconds, or until stopped.
-    ///
-    /// # Errors
-    /// As [`Engine::play`].
     pub fn play_tone(
         &self,
         leg: LegKey,
@@ -529,17 +478,11 @@ impl Engine {
 
     /// Stops what is played to a leg; it receives its bridge or mix again. Does nothing if nothing
     /// is played.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn stop_playing(&self, leg: LegKey) -> Result<(), MediaError> {
         self.surely(leg, Command::Stop(leg))
     }
 
     /// Sets when the leg that is bridged to this one hears ringback instead.
-    ///
-    /// # Errors
-    /// [`MediaError`] if the leg is not open.
     pub fn set_ringback(&self, leg: LegKey, mode: Ringback) -> Result<(), MediaError> {
         // Rendered once, outside the workers.
         if let Some(tone) = mode.tone() {
@@ -551,9 +494,6 @@ impl Engine {
     /// Sends a digit to the phone for `ms` milliseconds, after the digits already waiting: as a
     /// telephone event (RFC 4733), or as tones where that was said. Other audio to the leg pauses
     /// meanwhile.
-    ///
-    /// # Errors
-    /// `NoTelephoneEvents`, `UnknownLeg`, `Overloaded`, `Stopped`.
     pub fn send_digit(&self, leg: LegKey, digit: Digit, ms: u32) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let entry = directory.entry(leg)?;
@@ -569,26 +509,17 @@ impl Engine {
     /// press of `*` that comes first, or after a pause, and all keys that follow it without one, do not go to
     /// the other party of a bridge. They are only reported ([`Event::HeldDigit`](crate::Event::HeldDigit)), and
     /// have to be sent to that party if they turn out to be no code.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn intercept_feature_codes(&self, leg: LegKey, may_dial: bool) -> Result<(), MediaError> {
         self.surely(leg, Command::HoldCodes(leg, may_dial))
     }
 
     /// Starts answering-machine detection on a leg. It ends with one [`Event::Amd`](crate::Event::Amd).
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Stopped`.
     pub fn start_amd(&self, leg: LegKey, phase: crate::amd::AmdPhase) -> Result<(), MediaError> {
         self.surely(leg, Command::Amd(leg, phase))
     }
 
     /// Closes a leg. Its key may be opened again at once; its ports are free when `Closed`
     /// arrives.
-    ///
-    /// # Errors
-    /// `UnknownLeg` (never opened, or closed before), `Stopped`.
     pub fn close(&self, leg: LegKey) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
@@ -605,9 +536,6 @@ impl Engine {
     }
 
     /// The statistics of a leg now. Waits for a round of its worker.
-    ///
-    /// # Errors
-    /// `UnknownLeg`, `Overloaded`, `Stopped`.
     pub fn stats(&self, leg: LegKey) -> Result<LegStats, MediaError> {
         let (reply, answer) = bounded(1);
         self.command(leg, Command::Stats(leg, reply))?;

@@ -200,9 +200,6 @@ impl EventReceiver {
     }
 
     /// The next event within `wait`. `Ok(None)` means the engine has stopped.
-    ///
-    /// # Errors
-    /// [`TimedOut`] when nothing happened in time.
     pub fn recv_timeout(&self, wait: Duration) -> Result<Option<Event>, TimedOut> {
         match self.queue.recv_timeout(wait) {
             Ok(event) => Ok(Some(*event)),

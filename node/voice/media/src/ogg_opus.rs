@@ -137,9 +137,6 @@ impl Pages {
 impl OpusWriter {
     /// Begins a file with these comments, each a name in capital letters, `=` and a text
     /// (RFC 7845 §5.2). `serial` is the random number of its Ogg stream.
-    ///
-    /// # Errors
-    /// Without memory for an encoder.
     pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
         let (encoder, before) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages {
@@ -175,9 +172,6 @@ impl OpusWriter {
     }
 
     /// Adds sound: a sample for each channel in turn. Returns the next bytes of the file, perhaps none.
-    ///
-    /// # Errors
-    /// If the encoder fails, which it never should.
     pub fn write(&mut self, sound: &[i16]) -> io::Result<Vec<u8>> {
         self.waiting.extend_from_slice(sound);
         self.samples += u64::try_from(sound.len() / 2).unwrap_or(0);
@@ -193,9 +187,6 @@ impl OpusWriter {
     }
 
     /// Ends the file. Returns its last bytes.
-    ///
-    /// # Errors
-    /// As [`OpusWriter::write`].
     pub fn finish(mut self) -> io::Result<Vec<u8>> {
         // The encoder is late by `before`: so much silence brings out the last sound.
         let behind = usize::try_from(self.before).unwrap_or(0);
@@ -237,9 +228,6 @@ impl OpusReader {
     const PRE_ROLL: usize = 10;
 
     /// Splits a file into its packets.
-    ///
-    /// # Errors
-    /// It is not Ogg Opus.
     pub fn new(bytes: &[u8]) -> io::Result<Self> {
         let mut reader = PacketReader::new(Cursor::new(bytes));
         let head = reader.read_packet_expected().map_err(io::Error::other)?;

@@ -100,10 +100,6 @@ enum Order {
 }
 
 impl Recorder {
-    /// Starts the thread.
-    ///
-    /// # Errors
-    /// When the system is out of threads.
     pub fn start(engine: &Engine) -> io::Result<(Self, ChunkReceiver)> {
         let (recorder, passages, mut takes) = Self::assemble(engine, Instant::now());
         let run = move || strowger_supervisor::run_blocking("media-recorder", || takes.run());
@@ -141,9 +137,6 @@ impl Recorder {
     /// already, it goes on with these legs; otherwise it begins behind `at` samples.
     ///
     /// Legs that are not open are left out: call it again when they are.
-    ///
-    /// # Errors
-    /// `Stopped`.
     pub fn record(
         &self,
         key: RecordingKey,

@@ -33,9 +33,6 @@ impl std::fmt::Debug for SimulatedEngine {
 
 impl SimulatedEngine {
     /// An engine whose time begins at `start`.
-    ///
-    /// # Errors
-    /// As [`Engine::start`].
     pub fn new(config: EngineConfig, start: Instant) -> Result<Self, StartError> {
         let config = EngineConfig {
             workers: 1,

@@ -69,7 +69,6 @@ pub enum AllowedHosts {
     Unconfirmed,
 }
 
-/// How keys travel between the engine and a far end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DtmfTransport {
     /// As telephone events, where these are agreed (RFC 4733).

@@ -8,7 +8,6 @@
 use crate::digest::{ClientChallenge, DigestParams, authorize};
 use crate::message::{HeaderName, Request, Response};
 
-/// User name and password of an account, and the realms that may ask for them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     pub user: String,

@@ -35,7 +35,6 @@ pub struct PhoneConfig {
     pub password: String,
 }
 
-/// The reason why a phone could not do what was asked.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PhoneError {
@@ -81,9 +80,6 @@ pub struct Phone {
 impl Phone {
     /// Starts a phone; incoming calls arrive at the receiver (turn one into a leg with
     /// [`Phone::accept`]).
-    ///
-    /// # Errors
-    /// [`PhoneError::Bind`].
     pub fn start(
         config: PhoneConfig,
     ) -> Result<(Self, mpsc::Receiver<IncomingInvite>), PhoneError> {
@@ -135,9 +131,6 @@ impl Phone {
 
     /// Registers for this many seconds (0 removes the binding), answering challenges.
     /// Returns the seconds granted.
-    ///
-    /// # Errors
-    /// [`PhoneError`] without a 2xx.
     pub async fn register(&self, expires_s: u32) -> Result<u32, PhoneError> {
         let request = self.register_request(expires_s);
         let credentials = self.credentials();
@@ -193,9 +186,6 @@ impl Phone {
     }
 
     /// Calls a number through the exchange; the leg answers a challenge by itself.
-    ///
-    /// # Errors
-    /// [`PhoneError::Start`].
     pub fn call(
         &self,
         number: &str,
@@ -222,9 +212,6 @@ impl Phone {
     }
 
     /// Makes an incoming call a leg; nothing is answered yet.
-    ///
-    /// # Errors
-    /// [`PhoneError::Start`].
     pub fn accept(&self, invite: IncomingInvite, sink: LegSink) -> Result<Leg, PhoneError> {
         Ok(invite.accept(self.next_token(), sink)?)
     }

@@ -96,9 +96,6 @@ impl RegisterError {
 }
 
 /// Reads the request of a REGISTER, within limits.
-///
-/// # Errors
-/// [`RegisterError`] with the status to answer.
 pub fn parse_register(
     request: &Request,
     bounds: ExpiryBounds,
@@ -127,9 +124,6 @@ pub fn parse_register(
 
 /// The proxies that the REGISTER passed and that want to be on the path to the phone, the nearest
 /// to us first (RFC 3327 §5.3).
-///
-/// # Errors
-/// [`RegisterError::Path`].
 pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
     let values = request.headers.list(&HeaderName::Path);
     let values = values.into_iter().filter(|value| !value.is_empty());

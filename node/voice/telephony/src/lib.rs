@@ -224,9 +224,6 @@ impl Shared {
 
     /// A place for a stranger's call; `is_there` if the source has proved where it is. `None` for a source in a trusted
     /// network: no limit applies there.
-    ///
-    /// # Errors
-    /// Why there is no place.
     pub fn admit_guest(
         &self,
         (source, is_there): (IpAddr, bool),
@@ -274,9 +271,6 @@ pub enum StartError {
 impl Telephony {
     /// Starts telephony. An address is bound only after the state says that this node is up and
     /// holds it.
-    ///
-    /// # Errors
-    /// [`StartError`].
     pub async fn start(parts: TelephonyDeps) -> Result<Self, StartError> {
         let port_pairs = parts.media.ports.len() / 2;
         let pairs_max = parts.media.pairs_max;

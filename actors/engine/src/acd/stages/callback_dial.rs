@@ -206,7 +206,6 @@ impl Engine {
         }
     }
 
-    /// The customer has answered, and the agent is there: they talk.
     pub(crate) fn bridge_callback(&mut self, id: CallId, near: LegId, row: &CallbackRow) {
         let now = self.state.meta.now;
         let queue = (row.tenant.clone(), row.queue.clone());

@@ -40,7 +40,6 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// A caller is answered, told that nobody is there, and the call ends.
     pub(crate) fn announce_closed(&mut self, id: CallId, language: Language) {
         let ending = (Disposition::Rejected, Cause::CLOSED);
         self.announce_and_hang_up(id, (language, Announcement::Closed), ending);

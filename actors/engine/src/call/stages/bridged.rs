@@ -70,7 +70,6 @@ impl Engine {
         }
     }
 
-    /// The agent has heard the announcement: caller and agent hear each other.
     pub(crate) fn whisper_finished(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
         if call.is_some_and(|call| call.whisper_leg() == Some(leg)) {

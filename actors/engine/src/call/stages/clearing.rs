@@ -329,7 +329,6 @@ impl Engine {
         Some(fact)
     }
 
-    /// Supervisors whose phones have all hung up listen no more.
     pub(crate) fn prune_monitors(&mut self, id: CallId) {
         let call = self
             .state

@@ -52,7 +52,6 @@ impl StageHandler for Ringing {
 }
 
 impl Engine {
-    /// Dials a call that has waited for `cps_out`, or lets it wait for the next slot.
     pub(crate) fn dial_paced(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot())

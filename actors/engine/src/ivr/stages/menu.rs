@@ -26,7 +26,6 @@ impl StageHandler for Ivr {
 }
 
 impl Engine {
-    /// The caller has answered a prompt, or has let it pass; or something was looked up.
     pub(crate) fn handle_menu_input(
         &mut self,
         id: CallId,

@@ -61,7 +61,6 @@ impl Engine {
         (run, next, None)
     }
 
-    /// The next thing for a caller whose words have come to their end.
     pub(crate) fn finish_record_step(
         &self,
         id: CallId,
@@ -89,7 +88,6 @@ impl Engine {
         }
     }
 
-    /// True while there is room for what the caller is about to say.
     fn takes_words_of(&self, id: CallId, step: &RecordStep) -> bool {
         let call = self.state.calls.get(&id);
         let is_proven = call.is_some_and(|call| self.served_party(call).is_authenticated());

@@ -46,7 +46,6 @@ impl StageHandler for Conference {
         engine.collapse_conference(call);
     }
 
-    /// Phones have rung long enough for a party that was to be added.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         engine.seats_due(call);
         let now = engine.state.meta.now;

@@ -20,9 +20,7 @@ use strowger_model::site::parse_personal_room;
 use crate::Engine;
 use crate::call::stages::{StageHandler, unanswered_ending};
 
-/// How the call of somebody ends who has not typed the PIN.
 const TURNED_AWAY: (Disposition, Cause) = (Disposition::Rejected, Cause::FORBIDDEN);
-/// How the call of somebody ends for whom there is no room.
 const FULL: (Disposition, Cause) = (Disposition::Busy, Cause::BUSY);
 
 impl StageHandler for ConferencePin {
@@ -297,7 +295,6 @@ impl Engine {
         }
     }
 
-    /// True if those in the room of this call hear a tone when somebody comes or goes.
     fn has_tones(&self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let spec = call.and_then(|call| self.room_spec(&call.tenant, call.room()?));

@@ -143,13 +143,11 @@ impl Engine {
         }
     }
 
-    /// The party on hold and the one that was asked talk with each other from now on.
     pub(crate) fn complete_attended_transfer(&mut self, id: CallId, asked: LegId) {
         self.end_question(id);
         self.bridge(id, asked);
     }
 
-    /// The party that asks, or has passed the other one on, goes back to the one on hold.
     pub(crate) fn cancel_consult(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let asked = call.and_then(|call| call.consult_peer(call.consulting_leg()?));

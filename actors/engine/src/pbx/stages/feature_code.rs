@@ -43,7 +43,6 @@ impl Engine {
         self.play_feature_result(id, report);
     }
 
-    /// Tells the phone that has dialled the code for the next task why there is none.
     pub(crate) fn report_no_task(
         &mut self,
         id: CallId,

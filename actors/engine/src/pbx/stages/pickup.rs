@@ -31,7 +31,6 @@ impl StageHandler for Pickup {
 }
 
 impl Engine {
-    /// Answers the caller, who then takes up another call.
     pub(crate) fn start_pickup(&mut self, id: CallId, what: Pickup) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;

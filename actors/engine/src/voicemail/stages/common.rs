@@ -30,7 +30,6 @@ pub(crate) trait MailboxStage: Sized {
     fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self;
 }
 
-/// How it goes on when somebody who speaks has pressed a key, or the time for that is over.
 pub(crate) enum RecordTransition<S> {
     /// Nothing: the second copy of the sound is awaited.
     Waits,

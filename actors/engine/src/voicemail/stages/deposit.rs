@@ -103,7 +103,6 @@ impl Engine {
         }
     }
 
-    /// The caller has pressed a key there, or has heard all of a prompt.
     pub(crate) fn handle_deposit_input(
         &mut self,
         id: CallId,

@@ -56,7 +56,6 @@ pub struct DayCount {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseCount {
     pub open: u64,
-    /// Of these, those that should have been closed already.
     pub overdue: u64,
     /// Those that were opened and closed in the period, by day.
     pub days: BTreeMap<civil::Date, DayCount>,

@@ -14,7 +14,6 @@ use super::date::{Date, Span, ZonedClock};
 use super::number::Number;
 use super::value::Value;
 
-/// The time for which a formula is worked out, and the work it may do.
 pub(super) struct Evaluator<'c> {
     pub clock: &'c ZonedClock<'c>,
     /// Records that one function looks at.

@@ -193,7 +193,6 @@ impl Formula {
         check::infer_type(&self.root, names)
     }
 
-    /// The names that it uses, so that nothing else has to be read for it.
     pub fn references(&self) -> FormulaRefs<'_> {
         let mut uses = FormulaRefs::default();
         uses.add(&self.root, None);

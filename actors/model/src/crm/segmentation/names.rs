@@ -14,7 +14,6 @@ use crate::site::Site;
 /// The name under which formulas have the segments of a customer.
 pub const SEGMENTS: &str = "segments";
 
-/// Adds the names of everything that is worked out to those of the fields of customers.
 pub(in crate::crm) fn add_derived_names(site: &Site, all: &mut BTreeMap<String, Type>) {
     for value in site.computed_values() {
         let name = all.entry(value.name.clone());

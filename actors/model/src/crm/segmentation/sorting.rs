@@ -68,7 +68,6 @@ impl SegmentationRound {
     }
 }
 
-/// How far the last look at all customers has come.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SortingRow")]
 pub struct SegmentationRow {

@@ -79,7 +79,6 @@ impl DigitCollector {
         !self.digits.is_empty()
     }
 
-    /// How many digits the caller has typed since the question was put.
     pub fn digit_count(&self) -> usize {
         self.digits.len()
     }

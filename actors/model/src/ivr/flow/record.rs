@@ -71,7 +71,6 @@ impl ScriptRun {
         }
     }
 
-    /// The caller has pressed a key at a step that records, or has let something pass.
     pub(super) fn handle_record_input(
         &mut self,
         site: &Site,

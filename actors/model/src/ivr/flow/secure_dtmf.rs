@@ -14,7 +14,6 @@ use crate::site::SecureDtmfCheck;
 /// Stands for the digits in the key of a look-up.
 pub const DIGITS: &str = "digits";
 
-/// Digits that nobody is to learn but the place that checks them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretDigits(String);
 

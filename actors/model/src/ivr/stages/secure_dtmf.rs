@@ -64,14 +64,12 @@ impl CallRow {
         first.into_iter().chain(far.and_then(|far| self.leg(far)))
     }
 
-    /// The leg of the party that has asked for secret digits, while the other one types them.
     pub fn secure_dtmf_requester(&self) -> Option<LegId> {
         let confiding = self.confiding()?;
         let mut both = self.secure_dtmf_legs().map(|leg| leg.id);
         both.find(|leg| *leg != confiding.types)
     }
 
-    /// The secret digits that a party types now, by their name in the site.
     pub fn secure_dtmf_name(&self) -> Option<&str> {
         let confiding = self.confiding()?;
         let is_typed = confiding.outcome.is_none();

@@ -8,7 +8,6 @@ use crate::command::Dial;
 use crate::time::TimeMs;
 
 impl Stage {
-    /// The phones of the extension that is to call ring, until then at most.
     pub fn originating(until: TimeMs, wish: &Dial) -> Self {
         Self::Originating(Originating {
             until,

@@ -32,7 +32,6 @@ pub(crate) fn mailbox_audio(
 }
 
 impl CallRow {
-    /// How far the caller has come who speaks, into a mailbox or for a flow.
     pub fn record_phase(&self) -> Option<&VoiceCapture> {
         match &self.stage {
             Stage::VoicemailDeposit(leaving) => leaving.record_phase(),

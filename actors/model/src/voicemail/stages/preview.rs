@@ -31,7 +31,6 @@ impl StageView for VoicemailPreview {
 }
 
 impl CallRow {
-    /// True while an agent hears the message of a customer to be called back.
     pub fn is_voicemail_preview(&self) -> bool {
         matches!(self.stage, Stage::VoicemailPreview(_))
     }

@@ -89,9 +89,6 @@ impl Progress {
     }
 
     /// The same as a result.
-    ///
-    /// # Errors
-    /// What is missing.
     pub fn require_complete(&self) -> Result<(), CopyError> {
         if !self.pending.is_empty() {
             Err(CopyError::Backfilling(self.percent))

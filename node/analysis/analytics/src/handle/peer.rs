@@ -29,9 +29,6 @@ type Response = Result<Vec<ReportingCopy>, String>;
 
 impl Analytics {
     /// Runs a request on any node.
-    ///
-    /// # Errors
-    /// The reason, for an operator.
     pub async fn request(
         self: &Arc<Self>,
         node: NodeId,

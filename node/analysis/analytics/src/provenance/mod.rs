@@ -53,9 +53,6 @@ impl Provenance {
     }
 
     /// Those of its facts that the database still has.
-    ///
-    /// # Errors
-    /// If SQLite fails.
     pub fn current_facts(&self, db: &Connection) -> Result<BTreeSet<u64>, CopyError> {
         let wanted: BTreeSet<u64> = self.values.iter().flatten().copied().collect();
         let mut found = BTreeSet::new();

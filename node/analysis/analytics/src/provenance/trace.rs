@@ -40,9 +40,6 @@ struct Tracer {
 }
 
 /// The provenance of a result that was read with names and free text hidden.
-///
-/// # Errors
-/// If SQLite fails.
 pub fn trace(db: &Connection, sql: &str, rows: &[Vec<Value>]) -> Result<Provenance, CopyError> {
     let (mut provenance, mut reads) = (Provenance::default(), Vec::new());
     for table in tables_in(sql) {

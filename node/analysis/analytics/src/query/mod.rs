@@ -109,9 +109,6 @@ impl Job {
 }
 
 /// Checks a statement against the documented tables without running it, and returns its columns. Blocks.
-///
-/// # Errors
-/// [`QueryError`].
 pub fn validate(sql: &str) -> Result<Vec<String>, QueryError> {
     // Each site edit reads all saved reports again, which would cost a process each.
     static VALID: Mutex<BTreeMap<String, Vec<String>>> = Mutex::new(BTreeMap::new());

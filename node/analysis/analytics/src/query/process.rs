@@ -28,9 +28,6 @@ pub fn enable() {
 }
 
 /// Runs a job. Blocks.
-///
-/// # Errors
-/// [`QueryError`].
 pub fn run(job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryError> {
     if IS_ENABLED.load(Ordering::Relaxed) {
         // The running binary, even if an upgrade has replaced its file.
@@ -41,9 +38,6 @@ pub fn run(job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryErro
 }
 
 /// Runs a job in this `strowgerd`. The process has ended on return.
-///
-/// # Errors
-/// [`QueryError`].
 pub fn run_in(
     program: &Path,
     job: &Job,

@@ -38,9 +38,6 @@ struct Accesses {
 }
 
 /// Runs a job without the memory limit and the hard timeout, which need a [process](super::process).
-///
-/// # Errors
-/// [`QueryError`].
 pub fn execute(job: &Job) -> Result<Rows, QueryError> {
     let Some(path) = &job.path else {
         return compile(job);
@@ -61,9 +58,6 @@ pub fn execute(job: &Job) -> Result<Rows, QueryError> {
 }
 
 /// The same on an open database.
-///
-/// # Errors
-/// [`QueryError`].
 pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
     let compiled = compile(job)?;
     let (views, sets) = views::for_viewer(&job.viewer);

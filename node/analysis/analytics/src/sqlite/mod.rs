@@ -27,9 +27,6 @@ use crate::feed::{self, Batch, Checkpoint, CopyError, Progress, limits};
 use crate::health::Health;
 
 /// Builds a complete copy of `rows` in memory.
-///
-/// # Errors
-/// If SQLite fails, or a row cannot be decoded.
 pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, CopyError> {
     let (mut db, mut checkpoint) = (Connection::open_in_memory()?, Checkpoint::default());
     let transaction = db.transaction()?;

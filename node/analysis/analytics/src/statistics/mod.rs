@@ -41,7 +41,6 @@ use strowger_state::statistics::count;
 use self::shares::{ClientShare, Counters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
-/// How the service level of a group is computed: the formula and target its queues share.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Rule {
     formula: Formula,
@@ -715,9 +714,6 @@ pub fn tenant_zone(state: &State, tenant: &TenantId) -> TimeZone {
 pub struct TooManyIntervals;
 
 /// The figures of each interval in which something was counted, by group and time.
-///
-/// # Errors
-/// [`TooManyIntervals`] when the range is too wide.
 pub fn intervals(
     rows: &dyn RowsRead,
     sources: Vec<StatsSource>,

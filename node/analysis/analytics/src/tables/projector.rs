@@ -107,9 +107,6 @@ impl Projector {
     }
 
     /// The reporting rows of one source row.
-    ///
-    /// # Errors
-    /// The value does not decode.
     pub fn project(
         &self,
         rows: &dyn RowsRead,

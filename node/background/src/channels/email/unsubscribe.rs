@@ -37,9 +37,6 @@ impl Subscriber {
     }
 
     /// Commits the address to the DNC list. Idempotent.
-    ///
-    /// # Errors
-    /// When the entry was not committed.
     pub async fn suppress(&self, context: &NodeContext, reason: &str) -> Result<(), ApiError> {
         let list = context.site()?.dnc_list(self.client.as_ref());
         for change in list_changes(list, &[self.key], reason) {

@@ -34,9 +34,6 @@ pub struct Callback<'a> {
 
 impl Callback<'_> {
     /// Authenticates and commits the callback. Returns the account's protocol.
-    ///
-    /// # Errors
-    /// It is unauthenticated or incomplete, or cannot be committed now.
     pub async fn handle(&self, context: &NodeContext) -> Result<SmsProtocol, ApiError> {
         let denied = || {
             let next = "check the account name, and the `token` parameter or, for Twilio, `callback_url` and the auth token";

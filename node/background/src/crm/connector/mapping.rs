@@ -24,9 +24,6 @@ pub struct MappedCustomer {
 }
 
 /// The customer in an answer of this system.
-///
-/// # Errors
-/// Why there is none in it, in words.
 pub fn map_customer(
     site: &Site,
     (name, spec): (&CrmName, &CrmSpec),

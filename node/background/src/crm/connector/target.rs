@@ -34,9 +34,6 @@ pub(super) struct ProgramWriter {
 
 impl WriteBackTarget {
     /// The place of a system.
-    ///
-    /// # Errors
-    /// Why nothing can be written there.
     pub(super) fn from_spec(
         name: &CrmName,
         spec: &CrmSpec,

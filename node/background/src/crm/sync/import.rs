@@ -30,7 +30,6 @@ pub enum SyncAbort {
     Left,
 }
 
-/// A copy under way, on a thread that may block.
 pub struct SyncImporter<'o> {
     pub context: &'o NodeContext,
     pub job: &'o SyncJob,

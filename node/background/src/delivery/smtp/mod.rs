@@ -38,9 +38,6 @@ pub enum Secret {
 /// A sender's server and credentials, which are read for each new connection.
 pub trait Account: Sync {
     /// The submission server.
-    ///
-    /// # Errors
-    /// When its settings are invalid.
     fn server(&self) -> Result<Server, String>;
 
     /// The user and secret, if any. A `rejected` token is replaced, since it may have been revoked.
@@ -73,9 +70,6 @@ impl Client {
     }
 
     /// Makes sure of a live, authenticated connection.
-    ///
-    /// # Errors
-    /// A provider fault.
     pub async fn check(&self, account: &impl Account) -> Result<(), Failure> {
         let mut idle = self.idle.lock().await;
         if let Some(mut connection) = idle.take().map(|idle| idle.connection)

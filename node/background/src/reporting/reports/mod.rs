@@ -41,7 +41,6 @@ pub struct ExportTable {
     pub contents: ExportContents,
     /// The things that its reader sees.
     pub scope: AccessScope,
-    /// How much of callers the records of calls tell.
     pub mask: Mask,
     pub format: ReportFormat,
     pub zone: TimeZone,
@@ -49,9 +48,6 @@ pub struct ExportTable {
 
 impl ExportTable {
     /// Writes the file. Blocks for as long as the disk takes.
-    ///
-    /// # Errors
-    /// Why it cannot be written.
     pub fn write(&self, context: &NodeContext, path: &Path) -> Result<(), String> {
         match &self.contents {
             ExportContents::Figures(wanted) => self.write_figures(context, wanted, path),
@@ -132,10 +128,6 @@ impl ExportTable {
     }
 }
 
-/// Writes a table into a file.
-///
-/// # Errors
-/// Why it cannot be written.
 pub async fn export_table(
     context: Arc<NodeContext>,
     table: ExportTable,
@@ -144,9 +136,6 @@ pub async fn export_table(
 }
 
 /// A file that `write` has written. It may block for as long as the disk takes.
-///
-/// # Errors
-/// Why it cannot be written.
 pub async fn export_with(
     context: Arc<NodeContext>,
     write: impl FnOnce(&NodeContext, &Path) -> Result<(), String> + Send + 'static,

@@ -9,9 +9,6 @@ use super::{Due, Ready, export_with};
 use crate::reporting::statements::{self, StatementAudience, StatementFileFormat};
 
 /// Makes the files. Their readers are outside the house, so they do not tell what calls cost it.
-///
-/// # Errors
-/// Why they cannot be written.
 pub(super) async fn render_files(
     context: &Arc<NodeContext>,
     due: &Due,

@@ -114,9 +114,6 @@ impl GeneratedStatement {
     }
 
     /// Writes it into a file. Blocks for as long as the disk takes.
-    ///
-    /// # Errors
-    /// Why it cannot be written.
     pub fn write(
         &self,
         form: StatementFileFormat,
@@ -138,10 +135,6 @@ impl GeneratedStatement {
     }
 }
 
-/// Makes the statement of a month.
-///
-/// # Errors
-/// The defect because of which it cannot be made.
 pub async fn generate(
     context: &Arc<NodeContext>,
     month: BillingMonth,

@@ -28,9 +28,6 @@ pub(super) const PARTS: [&str; 10] = [
 ];
 
 /// The page as HTML.
-///
-/// # Errors
-/// A mistake in the template.
 pub(super) fn render(
     statement: &Statement,
     language: Language,

@@ -25,10 +25,6 @@ struct Rows<'s> {
     money: Format,
 }
 
-/// Writes the sheet into a file.
-///
-/// # Errors
-/// Why it cannot be written.
 pub(super) fn write(
     statement: &Statement,
     language: Language,
@@ -102,7 +98,6 @@ impl Rows<'_> {
         Ok(())
     }
 
-    /// The company, the month, and since when the numbers hold.
     fn head(&mut self, statement: &Statement, zone: &TimeZone) -> Result<(), XlsxError> {
         let words = |name| label(name, self.language);
         let (heading, so_far) = (words("heading"), words("so_far"));

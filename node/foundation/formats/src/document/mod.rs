@@ -38,10 +38,6 @@ pub struct Document {
 }
 
 impl Document {
-    /// Renders the page.
-    ///
-    /// # Errors
-    /// A defect in the template.
     pub fn html(&self) -> Result<String, String> {
         // The `.html` name turns on escaping.
         let (name, source) = ("document.html", include_str!("document.html"));

@@ -279,9 +279,6 @@ impl CustomerColumns {
     }
 
     /// The customer in a row.
-    ///
-    /// # Errors
-    /// Why the row is rejected.
     pub fn line(&self, row: &Row) -> Result<CustomerLine, String> {
         check(row, self.fields.len())?;
         let mut line = CustomerLine {
@@ -318,9 +315,6 @@ impl CustomerColumns {
 }
 
 /// The record in a row of a table that was opened with [`record_schema`].
-///
-/// # Errors
-/// Why the row is rejected.
 pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
     check(row, table.columns.len())?;
     let mut line = RecordLine {

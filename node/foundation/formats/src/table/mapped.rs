@@ -147,9 +147,6 @@ impl Table {
     }
 
     /// Reads every non-empty sheet, hidden ones included.
-    ///
-    /// # Errors
-    /// As for [`Table::open`].
     pub fn open_all(
         source: &Source,
         schema: &Schema,
@@ -426,9 +423,6 @@ impl Table {
     }
 
     /// Checks that a column supplies at least one of these fields.
-    ///
-    /// # Errors
-    /// None does.
     pub fn require(&self, any_of: &[&str]) -> Result<(), Error> {
         if any_of.iter().any(|field| self.has(field)) {
             return Ok(());

@@ -84,9 +84,6 @@ fn adjust(headings: &[String], fields: &mut [Option<String>]) {
 }
 
 /// Checks that an extension table has the required columns.
-///
-/// # Errors
-/// One is missing.
 pub fn require_extensions(table: &Table) -> Result<(), Error> {
     table.require(&["extension"])?;
     if omits_passwords(table) {
@@ -113,9 +110,6 @@ pub fn phones() -> Schema {
 }
 
 /// Checks that a phone table has the required columns.
-///
-/// # Errors
-/// One is missing.
 pub fn require_phones(table: &Table) -> Result<(), Error> {
     ["mac", "extension", "model"]
         .into_iter()
@@ -123,9 +117,6 @@ pub fn require_phones(table: &Table) -> Result<(), Error> {
 }
 
 /// Passes a row that the reader found no fault with.
-///
-/// # Errors
-/// Its [`Row::error`].
 pub fn check_row(row: &Row) -> Result<(), Error> {
     row.error.as_ref().map_or(Ok(()), |why| {
         Err(Error::new(why, "correct the row").at(row.line))
@@ -133,9 +124,6 @@ pub fn check_row(row: &Row) -> Result<(), Error> {
 }
 
 /// Checks that a new extension is not a spreadsheet's rendering of a number, such as `3.001` or `NaN`.
-///
-/// # Errors
-/// It is one.
 pub fn check_new_extension(text: &str) -> Result<(), Error> {
     match text.parse::<f64>() {
         Ok(value) if text.contains('.') || !value.is_finite() => Err(Error::new(
@@ -222,9 +210,6 @@ pub struct User {
 
 impl User {
     /// Reads a row of a table with the [`extensions`] schema.
-    ///
-    /// # Errors
-    /// The row is invalid.
     pub fn read(table: &Table, row: &Row) -> Result<Self, Error> {
         check_row(row)?;
         let value = |field: &str| table.value(row, field);

@@ -54,7 +54,6 @@ impl BlobStore {
         self.folder.parent().unwrap_or(&self.folder)
     }
 
-    /// Bytes that may still be written to the disk of the data folder.
     pub fn free_bytes(&self) -> Option<u64> {
         self.disk_space().map(|room| room.free)
     }
@@ -83,9 +82,6 @@ impl BlobStore {
     }
 
     /// Stores bytes under their hash, synced. Does nothing if they are stored already.
-    ///
-    /// # Errors
-    /// When the folder cannot be written.
     pub async fn put(&self, bytes: &[u8]) -> std::io::Result<BlobId> {
         let id = BlobId(*blake3::hash(bytes).as_bytes());
         let (path, bytes) = (self.path(id), bytes.to_vec());
@@ -94,9 +90,6 @@ impl BlobStore {
     }
 
     /// [`BlobStore::put`], blocking.
-    ///
-    /// # Errors
-    /// When the folder cannot be written.
     pub fn put_blocking(&self, bytes: &[u8]) -> std::io::Result<BlobId> {
         let id = BlobId(*blake3::hash(bytes).as_bytes());
         write(&self.path(id), bytes)?;
@@ -118,9 +111,6 @@ impl BlobStore {
 
     /// All files in the folder, and whether their content matches their name. Blocks while it reads
     /// them all.
-    ///
-    /// # Errors
-    /// When a folder cannot be listed.
     pub fn verify_all(&self) -> std::io::Result<Vec<BlobCheck>> {
         let mut examined = Vec::new();
         let folders = match std::fs::read_dir(&self.folder) {

@@ -231,9 +231,6 @@ impl NodeConfig {
     }
 
     /// Reads the node file and the environment.
-    ///
-    /// # Errors
-    /// A [`OperatorError`] with file and line, or with the name of the variable.
     pub fn load(file: &Path) -> Result<Self, OperatorError> {
         let unreadable = |why: String| {
             let next = "specify a node file with --config; `strowgerd init` creates one";
@@ -252,9 +249,6 @@ impl NodeConfig {
     }
 
     /// The same from a text and given variables.
-    ///
-    /// # Errors
-    /// As [`NodeConfig::load`].
     pub fn parse(
         file: &Path,
         text: &str,
@@ -632,7 +626,6 @@ fn invalid(section: &str, place: &str, what: &str, next: &str) -> OperatorError 
         .at(place.to_owned())
 }
 
-/// Reads a file that a key of `section` names.
 fn read_file(
     section: &str,
     file: &Located<String>,
@@ -645,7 +638,6 @@ fn read_file(
     })
 }
 
-/// The certificates in `pem`, the content of a section's `ca_file`.
 fn parse_roots(
     section: &str,
     file: &Located<String>,

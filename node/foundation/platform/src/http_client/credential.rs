@@ -32,9 +32,6 @@ pub struct Credential {
 
 impl Credential {
     /// Calls `send` with the header that authenticates a request to `url`.
-    ///
-    /// # Errors
-    /// Why there is no such header, or the error of `send`.
     pub fn authorize<B>(
         &self,
         url: &str,
@@ -76,9 +73,6 @@ impl Credential {
     }
 
     /// An access token other than `rejected`, for XOAUTH2 at `servers`; `None` without a credential. Blocks.
-    ///
-    /// # Errors
-    /// Why no token was issued.
     pub fn sasl_token(
         &self,
         servers: &str,

@@ -129,9 +129,6 @@ impl CircuitBreaker {
 
     /// The answer for a caller: one that is kept, or a new one. While the source is down, the caller does
     /// not wait.
-    ///
-    /// # Errors
-    /// Why there is no answer.
     pub async fn query_cached(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let kept = self.kept.lock().get(key, Instant::now()).cloned();
         if let Some(found) = kept {
@@ -147,9 +144,6 @@ impl CircuitBreaker {
     }
 
     /// The answer about a key with secret digits in it. Neither is kept for others, nor for the node's own questions.
-    ///
-    /// # Errors
-    /// Why there is no answer.
     pub async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         if self.is_down() {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
@@ -160,9 +154,6 @@ impl CircuitBreaker {
     }
 
     /// Asks by itself whether the source answers again, in the way in which callers have asked last.
-    ///
-    /// # Errors
-    /// Why there is no answer.
     pub async fn probe(&self, until: Instant) -> Result<LookupResult, String> {
         let last = self.last_key.lock().clone();
         if last.is_empty() {
@@ -175,9 +166,6 @@ impl CircuitBreaker {
     }
 
     /// Asks the source although it may be down, unless it wants to be left alone.
-    ///
-    /// # Errors
-    /// Why there is no answer.
     pub async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let answer = self.within(until, self.source.query(key, until)).await;
         if let Ok(LookupResult::Found(found)) = &answer {
@@ -269,7 +257,6 @@ impl CircuitBreaker {
         !refuses && self.is_refusing.swap(false, Ordering::Relaxed)
     }
 
-    /// How often the source went down so far.
     pub fn outages(&self) -> u32 {
         self.outages.load(Ordering::Relaxed)
     }

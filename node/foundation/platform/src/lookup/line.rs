@@ -69,9 +69,6 @@ pub struct LineLookup {
 impl LineLookup {
     /// The program at `address`. With `authorities` the connection is encrypted, and the program needs a
     /// certificate of one of them.
-    ///
-    /// # Errors
-    /// Why TLS is not possible.
     pub fn new(
         address: &str,
         name: &LookUpName,

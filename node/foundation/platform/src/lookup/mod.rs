@@ -66,7 +66,6 @@ type Key = (TenantId, LookUpName);
 
 const GONE: &str = "the lookup is not configured";
 
-/// The look-ups of the sites in force, as far as this node has used them.
 pub struct Lookups {
     cluster: Cluster,
     state: SharedState,
@@ -156,9 +155,6 @@ impl Lookups {
     }
 
     /// Queries a key, bypassing the cache and an open breaker.
-    ///
-    /// # Errors
-    /// The lookup is not configured, or its server did not answer.
     pub async fn query_uncached(
         &self,
         tenant: &TenantId,

@@ -197,9 +197,6 @@ impl Editor {
     }
 
     /// Checks a supervisor's rollback, which may restore the audio files of the earlier version.
-    ///
-    /// # Errors
-    /// As [`Editor::edit`].
     pub fn check_rollback(&self, active: &Draft, mut earlier: Draft) -> Result<(), OperatorError> {
         let tables = active.table_paths();
         let mut files = earlier

@@ -17,9 +17,6 @@ use crate::sheet::{InvalidSheet, Sheet};
 pub type PhoneValidationError = (String, String);
 
 /// Reads a wish for a phone. Whatever it names has to be in the site.
-///
-/// # Errors
-/// The mistake.
 pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, PhoneValidationError> {
     let mac = wish.mac.parse::<Mac>().map_err(|error| {
         let next = "use the 12 hex digits from the label on the back of the phone";
@@ -98,9 +95,6 @@ fn target(site: &Site, text: &str) -> Result<Target, PhoneValidationError> {
 }
 
 /// Reads a table of phones. Also returns warnings.
-///
-/// # Errors
-/// The invalid rows.
 pub fn read_table(
     site: &Site,
     sheet: Sheet<'_>,

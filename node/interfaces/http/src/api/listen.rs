@@ -80,9 +80,6 @@ pub struct ConnectionBudget(Arc<OnceLock<Mutex<Places>>>);
 
 impl ApiListener {
     /// Binds `address`. On loopback no certificate is used.
-    ///
-    /// # Errors
-    /// [`ListenError`].
     pub async fn bind(
         address: SocketAddr,
         certificate: Option<Arc<Certificate>>,
@@ -163,7 +160,6 @@ fn acceptor(certificate: Arc<Certificate>) -> Result<TlsAcceptor, rustls::Error>
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
-/// How many connections there may be, and how long each may be idle.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
     connections: usize,

@@ -64,9 +64,6 @@ pub use self::listen::ListenError;
 /// Serves the interface at `address` until [`NodeContext::stop`] is cancelled: plain HTTP
 /// on loopback, TLS elsewhere. A node elsewhere is served on loopback too, at the same port,
 /// for commands on its machine; where several nodes share a machine the first has that port.
-///
-/// # Errors
-/// [`ListenError`] when the address cannot be bound or TLS cannot be set up.
 pub async fn serve(
     context: &Arc<NodeContext>,
     address: SocketAddr,

@@ -32,7 +32,6 @@ enum Others {
     Nobody,
 }
 
-/// Names of customers as the bearer of the present request may see them.
 pub struct CustomerNames {
     known: BTreeMap<api::CustomerId, Known>,
     others: Others,
@@ -108,9 +107,6 @@ impl CustomerNames {
 }
 
 /// Names the parties of agents.
-///
-/// # Errors
-/// As [`CustomerNames::read`].
 pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Result<(), ApiError> {
     let with = agents.iter().filter_map(|agent| agent.with.as_ref());
     let ids = with.filter_map(|one| one.customer.clone()).collect();
@@ -123,9 +119,6 @@ pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Re
 }
 
 /// Names the parties of live calls.
-///
-/// # Errors
-/// As [`CustomerNames::read`].
 pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Result<(), ApiError> {
     let ids = calls.iter().filter_map(|call| call.customer.clone());
     let people = CustomerNames::read(context, ids.collect()).await?;
@@ -149,9 +142,6 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
 }
 
 /// Names the callers in VIP alarms, and masks help requests.
-///
-/// # Errors
-/// As [`CustomerNames::read`].
 pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), ApiError> {
     if Principal::current()?.hides_customers() {
         let help = alarms.iter_mut().filter(|one| one.code == code::AGENT_HELP);

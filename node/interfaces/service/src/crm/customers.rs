@@ -29,7 +29,6 @@ use crate::{NodeContext, limits};
 
 pub use super::name_search::by_name;
 
-/// How many things a list shows at once, if so many are wanted.
 pub fn page_limit(limit: Option<usize>) -> usize {
     limit.unwrap_or(limits::PAGE_DEFAULT).min(limits::PAGE_MAX)
 }
@@ -55,9 +54,6 @@ pub async fn read_blocking<T: Send + 'static>(
 }
 
 /// A number to look up. Unlike one to store, it may be impossible, since such numbers may have been stored before.
-///
-/// # Errors
-/// It is no phone number.
 pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
     let canonical = text
         .parse::<E164>()
@@ -69,9 +65,6 @@ pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
 }
 
 /// The client company with this name, unless none is meant. One that has left the site stays where it was.
-///
-/// # Errors
-/// There is none of this name.
 pub fn resolve_client(
     site: &Site,
     name: Option<String>,
@@ -179,9 +172,6 @@ pub async fn propose(
 }
 
 /// The customer in a row of a table.
-///
-/// # Errors
-/// Why it cannot be taken, in words.
 pub fn profile_from_line(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
     let (id, written) = input_from_line(row)?;
     normalise_profile(site, id, written, None)

@@ -18,9 +18,6 @@ const TOLD: usize = 40;
 
 /// The texts of a customer or record as they are kept. Those that are as `before` stay, even if the site has given
 /// their field another form since. Declared fields that are empty are left out.
-///
-/// # Errors
-/// The first value that does not fit, in words.
 pub fn normalise_fields(
     site: &Site,
     fields: &[FieldSpec],
@@ -47,9 +44,6 @@ pub fn normalise_fields(
 }
 
 /// A value in the form in which it is kept.
-///
-/// # Errors
-/// Why it is none, in words.
 pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<String, String> {
     let text = text.trim();
     let kept = match form {

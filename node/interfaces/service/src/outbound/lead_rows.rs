@@ -48,9 +48,6 @@ pub struct LeadParser<'a> {
 
 impl LeadParser<'_> {
     /// A row with its lead data. `headings` gives the order of its columns.
-    ///
-    /// # Errors
-    /// Why the row is rejected.
     pub fn lead(&self, mut line: api::TaskLine, headings: &[String]) -> Result<ParsedLead, String> {
         let mut input = line.lead.take().unwrap_or_default();
         let action = action_of(&input)?;
@@ -118,9 +115,6 @@ impl LeadParser<'_> {
     }
 
     /// A plain task.
-    ///
-    /// # Errors
-    /// Why it is invalid.
     pub fn task(&self, mut line: api::TaskLine) -> Result<NewTask, String> {
         let (numbers, _) = self.numbers(non_blank(line.number.take()))?;
         self.check(self.build(line, numbers.first().copied())?)

@@ -37,7 +37,6 @@ pub struct WritableCall {
 }
 
 impl Reader {
-    /// Refuses somebody who would write about a talk that the own token does not show.
     pub fn permit_call_write(&self, call: CallId) -> Result<(), ApiError> {
         let is_seen = {
             let state = self.state();

@@ -11,7 +11,6 @@ use crate::limits;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlaybackLink {
     pub recording: RecordingId,
-    /// From then on it does not work any more.
     pub ends_at: TimeMs,
     /// The token with which it was made. It sees no more than that, and works no longer.
     pub author: Author,

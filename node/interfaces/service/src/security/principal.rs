@@ -87,9 +87,6 @@ pub async fn with_principal<T>(
 
 impl Principal {
     /// The bearer of the request that is being answered.
-    ///
-    /// # Errors
-    /// If the request carries no token.
     pub fn current() -> Result<Self, ApiError> {
         let present = PRESENT.try_with(|present| present.bearer.clone());
         present.map_err(|_| unauthorized("missing access token"))
@@ -189,7 +186,6 @@ pub fn unauthorized(what: &str) -> ApiError {
     ApiError::new(code::UNAUTHORIZED, what, next)
 }
 
-/// Requests refused since the start because their token does not permit them, by its name.
 #[derive(Default)]
 pub struct ForbiddenCounts(Mutex<BTreeMap<String, u64>>);
 
@@ -209,7 +205,6 @@ impl ForbiddenCounts {
 }
 
 impl NodeContext {
-    /// The bearer of a token; `None` if the token is not valid.
     pub fn authenticate(&self, presented: &str) -> Option<Principal> {
         let now = self.now();
         let state = self.state.read();
@@ -264,9 +259,6 @@ impl NodeContext {
 
     /// Checks that the bearer may use the operation of a method and path for the things that the
     /// path names.
-    ///
-    /// # Errors
-    /// [`code::FORBIDDEN`].
     pub fn permit(
         &self,
         bearer: &Principal,
@@ -307,9 +299,6 @@ impl NodeContext {
 
     /// Checks that the bearer of the present request may give a command, and notes for the audit
     /// trail which one it is.
-    ///
-    /// # Errors
-    /// [`code::FORBIDDEN`].
     pub fn permit_command(&self, action: &api::Action) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         let fields = serde_json::to_value(action).unwrap_or_default();

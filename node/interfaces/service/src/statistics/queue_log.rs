@@ -318,7 +318,6 @@ pub struct MemberCheckpoint {
     members: BTreeMap<AgentId, Member>,
 }
 
-/// An agent's state, as the events so far have left it.
 #[derive(Clone, Default)]
 struct Member {
     is_signed_in: bool,

@@ -477,7 +477,6 @@ impl Copier {
         self.on_disk(write).await?.ok().map(|()| true)
     }
 
-    /// Does something with the files of this node, on a thread that may block.
     async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Recordings) -> T + Send + 'static,

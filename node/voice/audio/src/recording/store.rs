@@ -85,25 +85,16 @@ impl<I: FileId> FileStore<I> {
 
 impl Store {
     /// Adds a passage to a recording. Blocks while it writes.
-    ///
-    /// # Errors
-    /// When the file cannot be written.
     pub fn add(&self, id: RecordingId, passage: &[u8]) -> io::Result<()> {
         self.write(id, None, passage)
     }
 
     /// Writes a passage over the damaged one with this number. Blocks while it writes.
-    ///
-    /// # Errors
-    /// When the file cannot be written.
     pub fn replace(&self, id: RecordingId, number: u64, passage: &[u8]) -> io::Result<()> {
         self.write(id, Some(number), passage)
     }
 
     /// Stores a whole recording of two interleaved A-law channels, and returns its length in samples.
-    ///
-    /// # Errors
-    /// The disk's.
     pub fn import(&self, id: RecordingId, key: &AudioKey, audio: &[u8]) -> io::Result<u64> {
         let mut at = 0;
         for passage in audio.chunks(PASSAGE_BYTES) {

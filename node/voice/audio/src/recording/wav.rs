@@ -109,9 +109,6 @@ impl Cut {
 
 impl Wav {
     /// Finds a recording. `None` if no reachable node has any of its audio.
-    ///
-    /// # Errors
-    /// As [`Catalog::open`].
     pub async fn find(catalog: Catalog, id: RecordingId) -> std::io::Result<Option<Self>> {
         let layout = catalog.open(id).await?;
         Ok((!layout.parts.is_empty()).then_some(Self {

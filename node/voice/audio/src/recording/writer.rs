@@ -188,9 +188,6 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
 
 /// Starts a recorder for the legs of an engine, and keeps what it records until the wake-ups say that its row
 /// is gone.
-///
-/// # Errors
-/// When the system is out of threads.
 pub fn start(
     engine: &Engine,
     recordings: Arc<Recordings>,

@@ -84,7 +84,6 @@ impl PromptSetError {
     }
 }
 
-/// Refuses a file `words` with very many words, or very long ones.
 fn check_size(text: &str) -> Result<(), PromptSetError> {
     let letters = limits::TEXT_LETTERS_MAX;
     for (count, (line, word)) in (1..).zip(lines(text)) {
@@ -107,9 +106,6 @@ pub struct PromptSet<'t> {
 
 impl<'t> PromptSet<'t> {
     /// Reads a folder, and compares its examples with what the rules make.
-    ///
-    /// # Errors
-    /// The first mistake.
     pub fn parse(folder: &PromptSetFiles<'t>) -> Result<Self, PromptSetError> {
         let rules = NumberRules::parse(folder.rules);
         let rules =

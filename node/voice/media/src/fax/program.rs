@@ -43,9 +43,6 @@ impl Program {
     }
 
     /// Checks that libspandsp and Ghostscript are installed.
-    ///
-    /// # Errors
-    /// The first that is missing.
     pub fn probe(&self) -> Result<(), FaxError> {
         self.start(&Job::Probe, &[], Stdio::null())?
             .report()
@@ -53,9 +50,6 @@ impl Program {
     }
 
     /// Converts a PDF or TIFF to fax pages.
-    ///
-    /// # Errors
-    /// [`FaxError`].
     pub fn convert(&self, file: &[u8]) -> Result<Document, FaxError> {
         let mut child = self.start(&Job::Convert, file, Stdio::null())?;
         Ok(Document {
@@ -76,9 +70,6 @@ impl Program {
     }
 
     /// Starts a modem that sends `tiff`, or else receives. Returns it with its [link](crate::fax::link).
-    ///
-    /// # Errors
-    /// The process cannot be started.
     pub fn spawn_modem(
         &self,
         settings: Settings,
@@ -134,9 +125,6 @@ impl Program {
 impl Modem {
     /// Waits for the result. After a complete reception the modem runs on, and waits for
     /// [`Stored`](crate::fax::link::Message::Stored).
-    ///
-    /// # Errors
-    /// [`FaxError`].
     pub fn report(&mut self) -> Result<Report, FaxError> {
         let mut line = String::new();
         if let Some(output) = &mut self.child.stdout {

@@ -30,7 +30,6 @@ impl Leg {
         self.srtp = Some(protection);
     }
 
-    /// How far the streams of the far end had counted before the leg came here.
     pub(crate) fn restore_rollovers(&mut self, rollovers: Vec<Rollover>) {
         if let Some(srtp) = &mut self.srtp {
             srtp.inbound.restore_rollovers(rollovers);

@@ -106,7 +106,6 @@ pub struct SrtpReceiver {
     mki: usize,
     /// Streams from which something has come, the latest one last.
     streams: Vec<InboundStream>,
-    /// How far streams had counted before.
     recalled: Vec<Rollover>,
 }
 
@@ -176,9 +175,6 @@ impl SrtpReceiver {
     }
 
     /// The same for RTCP.
-    ///
-    /// # Errors
-    /// [`UnprotectError`].
     pub fn unprotect_rtcp(&mut self, packet: &mut [u8]) -> Result<usize, UnprotectError> {
         let ssrc = second_word(packet).ok_or(UnprotectError::Forged)?;
         let opened = self.reports.unprotect_rtcp(packet, self.mki, ssrc);

@@ -100,7 +100,6 @@ impl WebRtcTransport {
         self.is_secured && self.heard_at.is_some_and(|at| silent(at) < SILENT_MAX)
     }
 
-    /// Notes that the browser has sent sound with the right key.
     pub(crate) fn on_media_received(&mut self, now: Instant) {
         self.heard_at = Some(now);
     }

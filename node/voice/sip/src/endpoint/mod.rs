@@ -67,7 +67,6 @@ pub enum StartError {
     Gone,
 }
 
-/// Why a request outside any leg got no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
@@ -152,9 +151,6 @@ impl Endpoint {
     }
 
     /// Serves a service address: UDP, and TCP when a port is given. Port 0 takes any.
-    ///
-    /// # Errors
-    /// [`BindError`] names the socket and the system's reason.
     pub fn bind(
         &self,
         ip: IpAddr,
@@ -171,9 +167,6 @@ impl Endpoint {
 
     /// The same over all protocols for which there is a port. If another program has the port for TLS or
     /// WebSocket, the address is served without it until it is free.
-    ///
-    /// # Errors
-    /// As [`Endpoint::bind`].
     pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<BoundAddresses, BindError> {
         let receiver: Arc<dyn TransportHandler> =
             Arc::clone(&self.core) as Arc<dyn TransportHandler>;
@@ -283,17 +276,11 @@ impl Endpoint {
     }
 
     /// Starts an outgoing call. Its events go to the sink.
-    ///
-    /// # Errors
-    /// [`StartError`] when the leg cannot be kept.
     pub fn invite(&self, spec: InviteSpec, sink: LegSink) -> Result<Leg, StartError> {
         self.invite_with_router(spec, None, sink)
     }
 
     /// The same for a call that follows redirects and Record-Route within the addresses of a trunk.
-    ///
-    /// # Errors
-    /// As [`Endpoint::invite`].
     pub fn invite_with_router(
         &self,
         spec: InviteSpec,
@@ -313,9 +300,6 @@ impl Endpoint {
 
     /// Takes over a leg from its checkpoint, under an epoch higher than all before; our CSeq
     /// jumps.
-    ///
-    /// # Errors
-    /// [`StartError`] when the leg cannot be kept.
     pub fn import(&self, dialog: Dialog, epoch: u32, sink: LegSink) -> Result<Leg, StartError> {
         let token = dialog.token;
         let cell = Arc::new(Mutex::new(LegMachine::imported(
@@ -424,9 +408,6 @@ impl Endpoint {
     /// Sends a request outside any leg (REGISTER, OPTIONS …) and waits for its final response.
     ///
     /// Adds Via, Call-ID, CSeq and From tag if they are missing.
-    ///
-    /// # Errors
-    /// [`RequestError`] without a final response.
     pub async fn request(
         &self,
         mut request: Request,
@@ -437,9 +418,6 @@ impl Endpoint {
 
     /// The same for a server that may challenge the request. Without credentials that answer it,
     /// the challenge is the final response.
-    ///
-    /// # Errors
-    /// [`RequestError`] without a final response.
     pub async fn request_with_auth(
         &self,
         mut request: Request,

@@ -49,9 +49,6 @@ impl Endpoint {
     /// Tells the far end of a dialog whose owner died that the call is over: sends the ACK it may
     /// still wait for, then BYE. The credentials answer its challenge. Returns the status of its
     /// final answer.
-    ///
-    /// # Errors
-    /// [`RequestError`] without a final answer.
     pub async fn end_dialog(
         &self,
         dialog: Dialog,
@@ -66,9 +63,6 @@ impl Endpoint {
 
     /// The same from another address of ours than that at which the owner died. Our Via names the
     /// address of the owner, so that the far end takes this BYE for a repetition if it has had one.
-    ///
-    /// # Errors
-    /// [`RequestError`] without a final answer.
     pub async fn end_moved_dialog(
         &self,
         (dialog, sent_by): (Dialog, SocketAddr),

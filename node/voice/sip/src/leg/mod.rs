@@ -216,9 +216,6 @@ impl Leg {
     /// UAS: sends a provisional response, 101 to 199. If the peer requires reliable ones, it is
     /// repeated until the peer acknowledges it, and may be sent later, or not at all without the SDP
     /// that [`Leg::needs_offer`] asks for.
-    ///
-    /// # Errors
-    /// [`LegError`] when the INVITE was answered already or the leg is gone.
     pub fn ring(&self, status: u16, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.ring(core, status, sdp))
     }
@@ -243,9 +240,6 @@ impl Leg {
     }
 
     /// UAS: answers 200; repeated until the ACK comes.
-    ///
-    /// # Errors
-    /// [`LegError`] when the INVITE was answered already or the leg is gone.
     pub fn answer(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.answer(core, sdp))
     }
@@ -267,26 +261,17 @@ impl Leg {
 
     /// UAS, taken over: like [`Leg::answer`], for a caller who may have an answer from the old
     /// owner already. The answer is sent once, and a re-INVITE may follow at once.
-    ///
-    /// # Errors
-    /// [`LegError`] when the INVITE was answered already or the leg is gone.
     pub fn answer_once(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.answer_once(core, sdp))
     }
 
     /// UAS, taken over: the old owner answered the INVITE with this SDP, and the caller
     /// acknowledged it.
-    ///
-    /// # Errors
-    /// [`LegError`] when the INVITE was answered already or the leg is gone.
     pub fn restore_answered(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.restore_answered(core, sdp))
     }
 
     /// UAS: refuses the INVITE with 300 to 699. `Ended{by: Us}` follows at once.
-    ///
-    /// # Errors
-    /// [`LegError`] when the INVITE was answered already or the leg is gone.
     pub fn reject(
         &self,
         status: u16,
@@ -308,18 +293,12 @@ impl Leg {
     }
 
     /// UAC: acknowledges the 2xx, with the answer when the 2xx carried the offer.
-    ///
-    /// # Errors
-    /// [`LegError`] when there is nothing to acknowledge or the leg is gone.
     pub fn ack(&self, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.ack(core, sdp))
     }
 
     /// UAC, taken over: the old owner has surely acknowledged the 2xx. Sends nothing unless the
     /// peer repeats its 2xx.
-    ///
-    /// # Errors
-    /// [`LegError`] when there is nothing to acknowledge or the leg is gone.
     pub fn restore_acknowledged(&self) -> Result<(), LegError> {
         self.with(|machine, core| machine.restore_acknowledged(core))
     }
@@ -338,9 +317,6 @@ impl Leg {
 
     /// UAC: gives up a far end that has sent nothing at all so far, not even a 100; `Timeout` follows. Does
     /// nothing if it was heard.
-    ///
-    /// # Errors
-    /// [`LegError::Gone`].
     pub fn abort_if_no_response(&self) -> Result<(), LegError> {
         self.with(|machine, core| {
             machine.abort_if_no_response(core);
@@ -349,9 +325,6 @@ impl Leg {
     }
 
     /// Ends the leg in any state: with BYE, CANCEL or 480. `Ended` or `Failed` follows.
-    ///
-    /// # Errors
-    /// [`LegError::Gone`].
     pub fn bye(&self, q850: Option<u16>) -> Result<(), LegError> {
         self.with(|machine, core| machine.bye(core, q850))
     }
@@ -404,9 +377,6 @@ impl Leg {
     }
 
     /// Answers the peer's re-INVITE or UPDATE with 200.
-    ///
-    /// # Errors
-    /// [`LegError::WrongState`] when none is waiting.
     pub fn accept_reinvite(&self, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.accept_reinvite(core, sdp))
     }
@@ -419,9 +389,6 @@ impl Leg {
     }
 
     /// Refuses the peer's re-INVITE or UPDATE; the session stays as it was.
-    ///
-    /// # Errors
-    /// [`LegError::WrongState`] when none is waiting.
     pub fn reject_reinvite(&self, status: u16) -> Result<(), LegError> {
         self.with(|machine, core| machine.reject_reinvite(core, status))
     }
@@ -436,9 +403,6 @@ impl Leg {
     }
 
     /// Answers the peer's REFER.
-    ///
-    /// # Errors
-    /// [`LegError::WrongState`] when none is waiting.
     pub fn answer_refer(&self, status: u16) -> Result<(), LegError> {
         self.with(|machine, core| machine.answer_refer(core, status))
     }

@@ -224,7 +224,6 @@ impl LegMachine {
         Ok(())
     }
 
-    /// Sends the 2xx to the INVITE or re-INVITE that is open.
     fn send_ok(&mut self, core: &EndpointCore, sdp: Option<String>) {
         let Some(mut answering) = self.answering.take() else {
             return;

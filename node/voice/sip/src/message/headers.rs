@@ -86,7 +86,6 @@ impl Headers {
         Self::with_capacity(USUAL_VALUE_BYTES)
     }
 
-    /// An empty list with room for so many bytes of values.
     pub(super) fn with_capacity(bytes: usize) -> Self {
         Self {
             fields: Vec::with_capacity(USUAL_FIELDS),

@@ -36,9 +36,6 @@ impl Replaces {
     }
 
     /// The header within an address; `None` when the address has none.
-    ///
-    /// # Errors
-    /// [`ParseError`] when it breaks the grammar.
     pub fn from_uri(uri: &Uri) -> Result<Option<Self>, ParseError> {
         let headers = uri.headers.trim_start_matches('?').split('&');
         let mut named = headers.filter_map(|header| header.split_once('='));

@@ -84,7 +84,6 @@ impl LocalSrtpKeys {
     }
 }
 
-/// How our side wants the sound of a leg to travel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum SrtpPolicy {
     #[default]
@@ -125,9 +124,6 @@ pub(super) struct SelectedMedia<'a> {
 }
 
 /// Checks whether we could answer an offer under these terms.
-///
-/// # Errors
-/// [`NegotiateError`] if not.
 pub fn check_srtp_policy(offer: &str, protection: &SrtpPolicy) -> Result<(), NegotiateError> {
     let offer = super::parse(offer)?;
     // The sound of a browser is always encrypted.

@@ -36,9 +36,6 @@ struct Section<'t> {
 
 /// Reads an SDP; unknown and malformed lines are ignored. A malformed media section counts as rejected, and is an
 /// error only if no usable stream remains.
-///
-/// # Errors
-/// [`SdpError`] with the line and the fault.
 pub fn parse(text: &str) -> Result<Sdp, SdpError> {
     let mut reader = Reader::default();
     if text.len() > limits::SDP_BYTES_MAX {

@@ -376,7 +376,6 @@ impl TransactionTable {
         }
     }
 
-    /// True while a request of ours waits for its final response.
     pub(crate) fn is_pending(&self, key: &TransactionKey) -> bool {
         let shard = self.shard(key).lock();
         shard.clients.get(key).is_some_and(ClientTx::is_pending)

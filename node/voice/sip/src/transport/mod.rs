@@ -81,7 +81,6 @@ impl Flow {
     }
 }
 
-/// The reason why an address could not be bound.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BindError {
@@ -390,7 +389,6 @@ impl Transport {
         may_connect && tcp::ensure_connected(self, receiver, flow).await
     }
 
-    /// Replaces the trunks and fixed devices, which need no registration to be known.
     pub(crate) fn set_peers(&self, peers: Peers) {
         self.guard.set_peers(peers);
     }

@@ -54,7 +54,6 @@ impl Protocol {
         self != Self::Udp
     }
 
-    /// True when nobody on the way can read or change the messages.
     #[must_use]
     pub fn is_secure(self) -> bool {
         matches!(self, Self::Tls | Self::Wss)

@@ -98,9 +98,6 @@ impl TlsServer {
     /// The server for `host`, a name or address as a URI has it. Its certificate is for that host and comes
     /// from one of the `authorities`, or it is one of those in `known`. `ours` is shown to a server that
     /// asks for a certificate.
-    ///
-    /// # Errors
-    /// In words, why no server can be known so.
     pub fn new(
         host: &str,
         authorities: RootCertStore,
@@ -144,9 +141,6 @@ impl TlsClient {
     /// The far end that has these hosts, names or addresses as URIs have them. Its certificate is for one of them
     /// and comes from one of the `authorities`, or it is one of those in `known`. `Endpoint::is_peer_verified` knows it by
     /// `name`.
-    ///
-    /// # Errors
-    /// In words, why no far end can be known so.
     pub fn new(
         name: String,
         hosts: &[String],

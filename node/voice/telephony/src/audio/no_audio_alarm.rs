@@ -167,7 +167,6 @@ fn host(contact: &str) -> Option<String> {
     Uri::parse(contact).map(|uri| uri.host)
 }
 
-/// Finds talks without sound, and nodes at which somebody is heard.
 fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
     let mut seen = Seen::default();
     for call in state.calls.values() {

@@ -414,7 +414,6 @@ impl AudioQualityTracker {
     }
 }
 
-/// How all legs sound now of which this node knows that.
 pub fn live_qualities(shared: &Shared) -> HashMap<LegId, LiveQuality> {
     let now = Instant::now();
     shared.quality.forget_old(now);

@@ -216,7 +216,6 @@ impl Manner {
 }
 
 impl RtpTimeouts {
-    /// Notes whether this node can take part in decisions now.
     pub fn set_quorum(&self, there: bool, now: Instant) {
         self.majority.lock().note(there, now);
     }

@@ -119,7 +119,6 @@ pub struct StoredSdp<'a> {
 pub enum SessionError {
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// The two SDPs do not fit together.
     #[error(transparent)]
     Negotiate(#[from] NegotiateError),
 }

@@ -197,18 +197,12 @@ impl Default for Interfaces {
 
 impl Interfaces {
     /// Puts `address` on the interface of its network and announces it.
-    ///
-    /// # Errors
-    /// [`AddAddressError`].
     pub async fn add_address(self: &Arc<Self>, address: IpAddr) -> Result<(), AddAddressError> {
         self.add_address_deferred(address, std::future::ready(()))
             .await
     }
 
     /// The same, but the address is announced only when `is_ready` has ended.
-    ///
-    /// # Errors
-    /// [`AddAddressError`].
     pub async fn add_address_deferred(
         self: &Arc<Self>,
         address: IpAddr,
@@ -312,7 +306,6 @@ impl Interfaces {
         self.lifted.lock().keys().copied().collect()
     }
 
-    /// The addresses given up because another machine announced them.
     pub fn yielded_addresses(&self) -> Vec<IpAddr> {
         self.yielded.lock().iter().copied().collect()
     }

@@ -260,7 +260,6 @@ pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u3
     let _ = tokio::time::timeout(TALKS_AWAITED, are_connected).await;
 }
 
-/// How many processors this node may use.
 pub(super) fn cpu_count() -> usize {
     // Finding out means reading several files.
     static COUNT: LazyLock<usize> =

@@ -34,7 +34,6 @@ use crate::audio::session::MediaSession;
 const AGAIN: Duration = Duration::from_secs(1);
 const TRIES_MAX: u32 = 10;
 
-/// The part of a leg in a change that concerns both far ends.
 #[derive(Debug, Default)]
 pub(super) struct FaxNegotiation {
     /// The far end's offer of T.38, while the other far end is asked.

@@ -87,7 +87,6 @@ fn pass(
     report_event(shared, leg, LegEvent::Referred { request, to, joins });
 }
 
-/// Tells the far end how the transfer goes that it asked for.
 pub(super) fn notify_progress(shared: &Shared, leg: LegId, report: TransferReport) {
     if let Some(sip) = shared.legs.sip_leg(leg) {
         log_leg_error(leg, sip.notify_refer(report.request, report.status));

@@ -597,7 +597,6 @@ fn described(
     })
 }
 
-/// Tells a far end where its leg is now, unless it knows.
 pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
     let told = shared.legs.with_entry(leg, |entry| {
         let sip = entry.sip.clone().filter(|_| entry.moved_at.is_some())?;

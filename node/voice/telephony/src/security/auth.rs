@@ -299,9 +299,6 @@ pub fn has_credentials(request: &Request) -> bool {
 
 /// Checks who sends a request other than INVITE: somebody with the password of an account of `expected`, or of any
 /// extension.
-///
-/// # Errors
-/// The response to send instead.
 pub fn authenticate(
     shared: &Shared,
     site: &Arc<Site>,

@@ -166,9 +166,6 @@ impl GuestLimits {
 
     /// Takes a place for a call from `source` to one of our service addresses. `is_there` is true for a source that has
     /// proved where it is.
-    ///
-    /// # Errors
-    /// Why there is no place.
     pub fn admit(
         &self,
         (source, is_there): (IpAddr, bool),

@@ -536,7 +536,6 @@ fn place(
     })
 }
 
-/// Everything known about the caller and the call before the commit.
 struct Admitted {
     tenant: TenantId,
     site: Arc<Site>,

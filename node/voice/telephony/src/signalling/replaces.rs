@@ -123,9 +123,6 @@ pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
 }
 
 /// The leg whose place the sender of an INVITE wants, if it names one.
-///
-/// # Errors
-/// The cause for which the INVITE is refused.
 pub fn target_leg(
     shared: &Shared,
     request: &Request,

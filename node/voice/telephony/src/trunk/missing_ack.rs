@@ -160,7 +160,6 @@ pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
     }
 }
 
-/// Our refusal of a call from this address has had no ACK.
 pub(crate) fn on_rejection_ack_timeout(shared: &Shared, source: IpAddr) {
     let source = source.to_canonical();
     let trunk = {

@@ -301,7 +301,6 @@ pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     }
 }
 
-/// Notes that a stranger was refused a call to a public number because of too many others.
 pub fn on_guest_limit(shared: &Shared, source: IpAddr) {
     let now = shared.state.read().meta.now;
     let source = source.to_canonical();

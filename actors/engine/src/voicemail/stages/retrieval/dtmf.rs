@@ -16,7 +16,6 @@ use crate::call::stages::playback::ANSWERED;
 use crate::voicemail::stages::common::RecordTransition;
 
 impl Engine {
-    /// The owner has pressed keys, or has heard all of a prompt.
     pub(crate) fn handle_retrieval_input(
         &mut self,
         id: CallId,

@@ -33,7 +33,6 @@ pub async fn abandoned_callers(
     reader.abandoned_callers().await
 }
 
-/// Refuses to put a caller among the callbacks of a queue that the bearer does not see.
 pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(), ApiError> {
     let api::Action::CallbackTake { caller } = action else {
         return Ok(());

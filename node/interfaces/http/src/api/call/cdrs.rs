@@ -112,7 +112,6 @@ pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Cd
     Ok(Json(reader.cdr(&row, true)))
 }
 
-/// The refusal for a record that is not there, or that the bearer does not see.
 fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     let is_live = call.is_some_and(|call| reader.get::<CallRow>(&call).is_some());
     let (what, next) = if is_live {

@@ -224,7 +224,6 @@ pub async fn history(
     records::history(&context, of, format!("case {id}"), past).await
 }
 
-/// All that is needed to understand what somebody writes about a case.
 struct Desk {
     site: Arc<Site>,
     zone: TimeZone,

@@ -28,7 +28,6 @@ use strowger_service::security::principal::{Principal, set_audit_target};
 
 use crate::limits;
 
-/// The answer to a request about a customer who is not there, or is another one now.
 pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiError {
     let not_found = || ApiError::not_found(format!("customer {id}"));
     let Ok((tenant, _)) = tenant_and_site(context) else {

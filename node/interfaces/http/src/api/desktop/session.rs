@@ -91,7 +91,6 @@ fn note_on(
     }
 }
 
-/// Writes all that there is to say when a talk is over.
 async fn end_talk(
     reader: &Reader,
     (id, tenant): (String, TenantId),
@@ -230,7 +229,6 @@ async fn answer(
     reader.commit(&command).await.map(drop)
 }
 
-/// Notes which way a talk took through a script.
 async fn follow(
     reader: &Reader,
     (id, tenant): (String, TenantId),

@@ -48,9 +48,6 @@ pub(crate) fn fill_stored_secrets(
 
 impl MissingSecretFiles {
     /// Refuses a site that would send a stored secret to another place than before.
-    ///
-    /// # Errors
-    /// It names the file that is needed.
     pub(crate) fn check(&self, new: &Site) -> Result<(), OperatorError> {
         let mut files = self.files.iter();
         let other = files.find(|file| !file.of.has_same_destination(&self.present, new));

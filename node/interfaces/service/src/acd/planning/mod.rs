@@ -45,9 +45,6 @@ pub struct Planner<'c> {
 
 impl<'c> Planner<'c> {
     /// Selects the queues and agents in a scope.
-    ///
-    /// # Errors
-    /// There is no site.
     pub fn new(context: &'c NodeContext, scope: &AccessScope) -> Result<Self, ApiError> {
         let (now, site) = (context.now(), context.site()?);
         let state = context.state.read();
@@ -98,9 +95,6 @@ impl<'c> Planner<'c> {
     }
 
     /// Parses a period of whole days, by default today.
-    ///
-    /// # Errors
-    /// It is invalid or too long.
     pub fn period(&self, text: Option<&str>, days_max: u64) -> Result<Period, ApiError> {
         let text = text.unwrap_or("today");
         let Some((from, to)) = period::parse(text, self.now, &self.zone) else {

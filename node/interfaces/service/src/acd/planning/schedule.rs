@@ -80,9 +80,6 @@ impl Planner<'_> {
     }
 
     /// The rows that an import replaces, and its summary.
-    ///
-    /// # Errors
-    /// The first invalid entry.
     pub fn prepare_import(
         &self,
         import: &api::ShiftImport,

@@ -24,7 +24,6 @@ pub struct BillingMonth {
 }
 
 impl BillingMonth {
-    /// The month in which a time lies, by the clock of the tenant; `None` without a site.
     pub fn containing(state: &State, client: &ClientName, at: TimeMs) -> Option<Self> {
         let (tenant, site) = state.sites.iter().next()?;
         let zone = strowger_analytics::statistics::tenant_zone(state, tenant);

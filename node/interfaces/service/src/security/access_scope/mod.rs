@@ -84,7 +84,6 @@ impl ClientScope {
     }
 }
 
-/// A thing that may be seen or not, by its id or name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScopedResource<'a> {
     Agent(&'a str),

@@ -237,7 +237,6 @@ pub(super) fn oldest_entry(state: &State, key: &TenantKey<QueueName>) -> Option<
         .min()
 }
 
-/// Why a call was offered to which agent, one entry for each assignment.
 pub fn explanation(row: &RoutingExplanation) -> api::Explanation {
     let names = |agents: &[AgentId]| agents.iter().map(ToString::to_string).collect();
     api::Explanation {

@@ -274,7 +274,6 @@ pub(super) fn agent_display_name(site: &Site, agent: &AgentRow) -> String {
     agent_name(site, &agent.id).unwrap_or_else(|| agent.id.to_string())
 }
 
-/// The change that follows the call or wrap-up under way.
 fn pending(agent: &AgentRow) -> Option<String> {
     let is_busy = matches!(
         agent.activity,
@@ -767,7 +766,6 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
     can
 }
 
-/// Takes away from a desk the callers of queues that somebody does not see.
 pub fn retain_visible_queues(
     desk: &mut api::Desk,
     rest: &mut DeskLookups,
@@ -807,7 +805,6 @@ pub fn mask_desk(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     }
 }
 
-/// Takes away from a desk the names of people outside; those of colleagues stay.
 fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     let own = |name: &str| {
         let mut all = site.extensions.values();

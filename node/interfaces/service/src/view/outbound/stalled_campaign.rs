@@ -32,7 +32,6 @@ impl StallReason {
     }
 }
 
-/// Why no agent can take a task of a campaign now; `None` if one can.
 pub fn stall_reason(
     state: &State,
     site: &Site,

@@ -51,7 +51,6 @@ impl HoursAt {
 
 pub struct RouteDryRun {
     from: Caller,
-    /// Why there is no such caller, if that is so.
     nobody: Option<String>,
     to: String,
     hours: HoursAt,
@@ -129,7 +128,6 @@ impl RouteDryRun {
         }
     }
 
-    /// The answer about a caller who does not exist.
     fn by_nobody(&self, why: &str) -> api::RouteTest {
         api::RouteTest {
             from: format!("{} (unknown)", self.from.number),
@@ -142,7 +140,6 @@ impl RouteDryRun {
     }
 }
 
-/// Why nobody calls from there: the site has no such extension, or no such trunk.
 fn why_nobody(site: &Site, from: &str) -> Option<String> {
     let there = |names: Option<String>| {
         names.map_or("none configured".to_owned(), |names| {

@@ -25,9 +25,6 @@ impl Attachments {
     }
 
     /// Verifies that every live member except `leaving` has all files.
-    ///
-    /// # Errors
-    /// Names a node that lacks some, or does not respond.
     pub async fn check_removal(&self, leaving: NodeNumber) -> Result<(), String> {
         let members = self.cluster.members();
         // Below feature level 3 there are no files, and peers may not know the request.

@@ -45,9 +45,6 @@ impl Attachments {
     }
 
     /// The content of an attachment, from its file or its rows. `None` if it is deleted or unfinished.
-    ///
-    /// # Errors
-    /// As [`Attachments::read_file`].
     pub async fn read(&self, id: AttachmentId) -> Result<Option<Vec<u8>>, OperatorError> {
         let rows = self.cluster.rows();
         let stored = blocking(move || {
@@ -103,9 +100,6 @@ impl Attachments {
     }
 
     /// The local files whose row is deleted. Blocks.
-    ///
-    /// # Errors
-    /// A directory cannot be listed.
     pub fn orphans(&self) -> io::Result<Vec<AttachmentId>> {
         let mut ids = self.store.ids()?;
         ids.retain(|id| self.is_deleted(*id));
@@ -113,9 +107,6 @@ impl Attachments {
     }
 
     /// Deletes a local file if its row is deleted. Blocks.
-    ///
-    /// # Errors
-    /// The disk's.
     pub fn collect(&self, id: AttachmentId) -> io::Result<()> {
         if self.is_deleted(id) {
             self.store.delete(id)

@@ -20,9 +20,6 @@ pub type AttachmentStore = FileStore<AttachmentId>;
 
 impl AttachmentStore {
     /// Writes or replaces a file, and syncs it.
-    ///
-    /// # Errors
-    /// The disk's.
     pub fn put(&self, id: AttachmentId, content: &[u8]) -> io::Result<()> {
         let (path, _exclusive) = (self.path(id), WRITING.lock());
         if let Some(folder) = path.parent().filter(|folder| !folder.exists()) {

@@ -33,9 +33,6 @@ pub enum AttachmentRequest {
 
 impl Attachments {
     /// Serves an encoded [`AttachmentRequest`].
-    ///
-    /// # Errors
-    /// The reason, for the sender.
     pub async fn serve(&self, from: NodeNumber, body: &[u8]) -> Result<Vec<u8>, String> {
         let request: AttachmentRequest =
             encoding::decode(body).map_err(|_| "unreadable request")?;

@@ -20,9 +20,6 @@ pub struct Upload {
 
 impl Attachments {
     /// Returns once the attachment is durable and committed. `commit` proposes a change, and returns its reply's id.
-    ///
-    /// # Errors
-    /// Those of `commit`, or SW1175.
     pub async fn upload<F>(
         &self,
         state: &SharedState,

@@ -220,9 +220,6 @@ impl TtsEngine {
     }
 
     /// The sound of a text, which is spoken within `limit` unless it is known.
-    ///
-    /// # Errors
-    /// [`TtsError`].
     pub async fn synthesize(
         &self,
         utterance: &Utterance,
@@ -256,9 +253,6 @@ impl TtsEngine {
 
     /// The same for a text that is spoken to somebody now. The other nodes get the sound too: one of them may
     /// have the call, or get it after the death of this one.
-    ///
-    /// # Errors
-    /// [`TtsError`].
     pub async fn synthesize_and_share(
         self: &Arc<Self>,
         utterance: &Utterance,

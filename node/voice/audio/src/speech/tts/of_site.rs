@@ -27,9 +27,6 @@ pub struct SynthesizedPrompt {
 
 pub trait Synthesizer {
     /// Speaks a text. Blocks until that is done.
-    ///
-    /// # Errors
-    /// [`TtsError`].
     fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError>;
 }
 

@@ -97,9 +97,6 @@ pub(super) fn resolver(servers: &[SocketAddr]) -> Result<TokioResolver, String> 
 
 /// Looks up the servers of a host. `before` is the last answer: what cannot be learnt now stays as
 /// it was.
-///
-/// # Errors
-/// In words, why nothing can be said about the host.
 pub(super) async fn resolve_servers(
     resolver: &TokioResolver,
     host: &Host,
